@@ -1008,6 +1008,61 @@ paths:
         "204": { description: The call has ended. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
+  /v1/rooms/{room}/keys:
+    parameters: [{ $ref: "#/components/parameters/room" }]
+    get:
+      tags: [rooms]
+      summary: List stream keys
+      description: Requires `admin`. Lists the keys without their secrets.
+      parameters: [*limit, *cursor]
+      responses: &keysResponses
+        "200":
+          description: One page, sorted by ID.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, next]
+                properties:
+                  items: { type: array, items: { $ref: "#/components/schemas/streamKey" } }
+                  next: { $ref: "#/components/schemas/next" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, responses: *keysResponses }
+    post:
+      tags: [rooms]
+      summary: Create a stream key
+      description: |
+        Requires `admin` and a permanent room. The key publishes to this room by every protocol until it is deleted, and allows
+        nothing else. A room can have 100 keys. Every request creates a new key, whatever its `Idempotency-Key`.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                name: { type: string, maxLength: 128, description: A label for the list. }
+            example: { name: Stage }
+      responses:
+        "201":
+          description: The key, with its secret. Only a hash of the secret is stored.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/streamKey" }
+        default: { $ref: "#/components/responses/problem" }
+    options: *options
+  /v1/rooms/{room}/keys/{id}:
+    parameters:
+      - { $ref: "#/components/parameters/room" }
+      - { name: id, in: path, required: true, schema: { type: string }, description: The `id` from the list. }
+    delete:
+      tags: [rooms]
+      summary: Delete a stream key
+      description: Requires `admin`. Also ends the key's sessions on all nodes.
+      responses:
+        "204": { description: The key was deleted. }
+        default: { $ref: "#/components/responses/problem" }
+    options: *options
   /v1/rooms/{room}/invites:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
@@ -2186,6 +2241,17 @@ components:
         request_id: { type: string }
         publications: { type: array, items: { type: string }, description: "Only in `not-live`: the live publications, if there are several and none is the program. Omitted for anonymous viewers of a public room." }
     roomGrants: { type: array, minItems: 1, items: { type: string, enum: [publish, subscribe] } }
+    streamKey:
+      type: object
+      required: [id, room, name, identity, creator, created]
+      properties:
+        id: { type: string }
+        room: { $ref: "#/components/schemas/name" }
+        name: { type: string }
+        identity: { type: string, description: The identity of the key's sessions. }
+        creator: { type: string, description: The identity that created the key. }
+        created: { $ref: "#/components/schemas/time" }
+        secret: { type: string, description: "The bearer token of WHIP, or the key of RTMP and SRT. Only in the response to the POST." }
     invite:
       type: object
       required: [id, room, name, created, expires, grants]

@@ -24,7 +24,7 @@ type Commands struct {
 	ShowVersion kong.VersionFlag `name:"version" env:"-" help:"Print the version."`
 
 	Serve     gateway.Config `cmd:"" default:"withargs" help:"Run a node (the default command)." exit:"0 stopped by a signal, 1 failed, 2 invalid command line"`
-	Rooms     roomsCmd       `cmd:"" help:"Manage the rooms, sessions and invites of a running node. If the node has authentication, the token needs the admin grant for the room, unless the command names another grant." exit:"0 success, 1 rejected by the node or an incomplete list, 2 could not run"`
+	Rooms     roomsCmd       `cmd:"" help:"Manage the rooms, sessions and invites of a running node. With authentication, a command needs the admin grant for the room, unless it names another." exit:"0 success, 1 rejected or an incomplete list, 2 could not run"`
 	Analytics analyticsCmd   `cmd:"" help:"Show how many watched, and how well. The figures cover all nodes, and the rooms for which the token has the admin grant." exit:"0 success, 1 rejected by the node or a node did not respond, 2 could not run"`
 	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants. It requires --key-file, --identity, --room and at least one grant." exit:"0 success, 2 could not run"`
 	Cluster   clusterCmd     `cmd:"" help:"Inspect and manage a cluster. The commands that contact a node need a token with the admin grant on all rooms." exit:"0 success, 1 rejected by the cluster, 2 could not run"`

@@ -40,7 +40,6 @@ var examples = map[string][]string{
 	"sluice rooms": {
 		"export SLUICE_API_URL=https://media.example.org SLUICE_TOKEN=$(cat admin.txt)",
 		"sluice rooms create studio --wait --max-viewers 100",
-		"sluice rooms list",
 	},
 	"sluice rooms create": {
 		"sluice rooms create studio --public --record auto",

@@ -53,6 +53,7 @@ type roomsCmd struct {
 			ID      string `arg:"" name:"id" help:"ID from sluice rooms invite list."`
 		} `cmd:"" aliases:"rm" help:"Revoke an invite, and end the sessions of its guests."`
 	} `cmd:"" help:"Manage the links that admit guests to a room. Requires the moderate or admin grant."`
+	Keys keysCmd `cmd:"" help:"Manage the stream keys with which encoders publish to a room."`
 }
 
 // roomArg is the first argument of the commands that act on one room.
@@ -100,6 +101,8 @@ func (c *roomsCmd) run(ctx context.Context, name string, stdout, stderr io.Write
 		return listItems[sessionView](ctx, c, c.Sessions.path("sessions"), query, c.Sessions.pageFlags, stdout, stderr)
 	case "kick":
 		return c.remove(ctx, c.Kick.path("sessions", c.Kick.Session), stdout, "session "+c.Kick.Session+" was kicked")
+	case "keys create", "keys list", "keys delete":
+		return c.runKeys(ctx, name, stdout, stderr)
 	case "invite create":
 		return c.createInvite(ctx, stdout)
 	case "invite list":

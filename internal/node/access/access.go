@@ -1,8 +1,8 @@
 // Package access turns credentials into a [Principal] and decides what it may do.
 //
 // A root credential is a static key, a JWT, a token of the auth webhook, a room's
-// password, a membership or an invite. Room tokens, event tickets, redirect tickets
-// and signed URLs are derived credentials. Each carries its lineage, and every use
+// password, a membership, an invite or a stream key. Room tokens, event tickets, redirect
+// tickets and signed URLs are derived credentials. Each carries its lineage, and every use
 // passes through [Authority.Check], which limits it to what its root allows now.
 //
 // The package does not depend on the protocol that delivered the credentials.
@@ -43,14 +43,15 @@ type Verifiers struct {
 
 // Authority authenticates and authorizes callers.
 type Authority struct {
-	Policy    Policy
-	Sessions  *Sessions
-	Roster    *Roster
-	Storage   *Storage
-	Invites   *Invites
-	Redirects *Redirects
-	Files     *FileKeys
-	Playlists *Playlists
+	Policy     Policy
+	Sessions   *Sessions
+	Roster     *Roster
+	Storage    *Storage
+	Invites    *Invites
+	StreamKeys *StreamKeys
+	Redirects  *Redirects
+	Files      *FileKeys
+	Playlists  *Playlists
 	// Present reports whether a participant is in a room on another node. Set it before use.
 	Present func(ctx context.Context, p Participant, room string) bool
 
@@ -86,6 +87,7 @@ func New(cfg Config) *Authority {
 	a.Storage.reload()
 	a.Sessions.storage = a.Storage
 	a.Invites = &Invites{registry: cfg.Registry}
+	a.StreamKeys = &StreamKeys{registry: cfg.Registry, storage: a.Storage}
 	a.Redirects = &Redirects{authority: a, keys: a.keys.list, node: cfg.Node, used: map[string]time.Time{}}
 	a.Files = &FileKeys{authority: a}
 	a.Playlists = &Playlists{authority: a}
@@ -126,7 +128,13 @@ func (a *Authority) Apply(c cluster.Change) {
 		}
 	case cluster.EntryDeleted:
 		// The sessions of a deleted room end with the cause "room-ended" instead.
-		if _, exists := a.registry.Room(c.Entry.Room); exists && c.Entry.Table == inviteTable {
+		if _, exists := a.registry.Room(c.Entry.Room); !exists {
+			break
+		}
+		if item, _ := c.Item(); item.Kind == cluster.StreamKeyItem {
+			a.leases.endIf(leaseKey{byRoom, item.Room}, func(b bearer, _ string) bool { return b.StreamKey == item.Name })
+		}
+		if c.Entry.Table == inviteTable {
 			a.leases.endIf(leaseKey{byRoom, c.Entry.Room}, func(b bearer, room string) bool {
 				id, invited := b.method().invite()
 				return invited && inviteKey(room, id) == c.Entry.Key

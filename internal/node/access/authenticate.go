@@ -58,9 +58,15 @@ func (a *Authority) Enter(ctx context.Context, c Credentials, room string, anyOf
 	return a.checkAdmitted(ctx, p, room)
 }
 
-// Offer is Enter for a new session. It also admits anonymous viewers to a public room.
-func (a *Authority) Offer(ctx context.Context, c Credentials, room string, grant auth.Grant) (Principal, error) {
-	p, err := a.enter(ctx, c, room)
+// Offer is Enter for a new session. It also accepts stream keys, and admits anonymous viewers to
+// a public room.
+func (a *Authority) Offer(ctx context.Context, c Credentials, room string, grant auth.Grant) (p Principal, err error) {
+	// A publisher's key counts in an open room too, so that deleting it stops the encoder.
+	if c.isStreamKey() && (grant == auth.Publish || a.Enabled()) {
+		p, err = a.verifyForSession(ctx, c)
+	} else {
+		p, err = a.enter(ctx, c, room)
+	}
 	verified := err == nil
 	if verified {
 		err = a.Authorize(p, room, grant)
@@ -114,17 +120,26 @@ func (a *Authority) Resume(ctx context.Context, c Credentials) (Principal, error
 	return p, a.count(err)
 }
 
-// Verify returns the principal of a token. Unlike Authenticate it requires one, a
-// room token, even if authentication is off.
+// Verify returns the principal of a session's next token. Unlike Authenticate it requires one, a
+// room token or stream key, even if authentication is off.
 func (a *Authority) Verify(ctx context.Context, c Credentials) (Principal, error) {
-	p, err := a.verify(ctx, c)
+	p, err := a.verifyForSession(ctx, c)
 	if a.Enabled() {
 		return p, a.count(err)
 	}
 	return p, err
 }
 
+// verify refuses stream keys: the grant publish would also let them join and read events.
 func (a *Authority) verify(ctx context.Context, c Credentials) (Principal, error) {
+	p, err := a.verifyForSession(ctx, c)
+	if p.StreamKey != "" {
+		return Principal{}, errOnlyPublish
+	}
+	return p, err
+}
+
+func (a *Authority) verifyForSession(ctx context.Context, c Credentials) (Principal, error) {
 	p, err := a.parse(ctx, c)
 	if err != nil {
 		return Principal{}, err
@@ -143,8 +158,10 @@ func (a *Authority) parse(ctx context.Context, c Credentials) (Principal, error)
 		return parse(ctx, a.keys.tickets, c.EventTicket)
 	case c.Kind == auth.NoCredentials:
 		return Principal{}, errNoCredentials
+	case c.isStreamKey():
+		return a.parseStreamKey(ctx, c.Token)
 	}
-	// Room tokens come first, so that they are never sent to the auth webhook.
+	// Stream keys and room tokens come first, so that they are never sent to the auth webhook.
 	p, err := parse(ctx, a.keys.tokens, c.Token)
 	v := a.verifiers()
 	if v.All == nil || !errors.Is(err, auth.ErrInvalid) || errors.Is(err, auth.ErrRefused) {

@@ -30,6 +30,8 @@ type lineage struct {
 	Claimed bool `json:"claimed,omitempty"`
 	// Static is set if the root is a key of the token file.
 	Static bool `json:"static,omitempty"`
+	// StreamKey is the ID of the stream key that is the root.
+	StreamKey string `json:"stream_key,omitempty"`
 	// Public is set for an anonymous viewer of a public room.
 	Public bool `json:"public,omitempty"`
 	// Joined is set for a room token. Its ID names the join method.

@@ -33,6 +33,8 @@ func (a *Authority) Check(p Principal) (Principal, error) {
 			return Principal{}, errRootGone
 		}
 		p.Grants = key
+	case p.StreamKey != "" && a.withdrawn(p.bearer(), name):
+		return Principal{}, errNoStreamKey
 	case a.withdrawn(p.bearer(), name):
 		return Principal{}, errNoCredentials
 	}
@@ -118,9 +120,13 @@ func (a *Authority) rootGrants(p Principal, room cluster.Room) ([]auth.Grant, er
 // isOpen reports whether the room requires no credentials at all.
 func (a *Authority) isOpen(room cluster.Room) bool { return !a.Enabled() && room.PasswordHash == "" }
 
-// withdrawn reports whether the bearer's invite was deleted or its public room was
-// made private. Unlike a password change, these end running sessions.
+// withdrawn reports whether the bearer's invite or stream key was deleted, or its public room
+// was made private. Unlike a password change, these end running sessions.
 func (a *Authority) withdrawn(b bearer, room string) bool {
+	if b.StreamKey != "" {
+		_, valid := a.StreamKeys.get(room, b.StreamKey)
+		return !valid
+	}
 	if id, invited := b.method().invite(); invited {
 		_, valid := a.Invites.get(room, id)
 		return !valid && time.Now().Before(b.expires)

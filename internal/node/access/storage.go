@@ -57,7 +57,7 @@ func (s *Storage) reload() {
 	for _, r := range s.registry.Revocations() {
 		u.put(recordOfRevocation(r))
 	}
-	for _, table := range []string{inviteTable, muteTable, removalTable} {
+	for _, table := range []string{inviteTable, muteTable, removalTable, string(cluster.StreamKeyItem), string(cluster.SourceItem), string(cluster.DestinationItem)} {
 		for _, e := range s.registry.Entries(table, "", "", 0) {
 			u.put(recordOfEntry(e))
 		}
@@ -111,7 +111,7 @@ func (s *Storage) exceeds(p Principal, room string, of pool, quota int) bool {
 	return bytes > quota
 }
 
-// CheckSettings returns an error if p may not add to the settings or invites of a room.
+// CheckSettings returns an error if p may not add to the settings, invites or items of a room.
 func (s *Storage) CheckSettings(p Principal, room string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

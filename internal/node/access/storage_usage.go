@@ -25,7 +25,7 @@ const (
 type pool int
 
 const (
-	settingsPool pool = iota // rooms, invites and mutes
+	settingsPool pool = iota // rooms, their items, invites and mutes
 	identityPool             // revocations that name an identity
 	tokenPool                // other revocations of one token, unless they are in kickPool
 	roomPool                 // revocations of a whole room
@@ -82,7 +82,7 @@ func recordOfRevocation(r cluster.Revocation) record {
 func recordOfEntry(e cluster.Entry) record {
 	x := record{recordID: recordID{e.Table, e.Key}, purged: purgeTime(e.Expires)}
 	switch e.Table {
-	case inviteTable, muteTable:
+	case inviteTable, muteTable, string(cluster.StreamKeyItem), string(cluster.SourceItem), string(cluster.DestinationItem):
 		x.room, x.size = e.Room, storedSize(e)
 	case removalTable:
 		x.room, _, _ = strings.Cut(e.Key, "/")

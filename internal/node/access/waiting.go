@@ -66,10 +66,12 @@ func (a *Authority) admissionsSince(p Principal, room string) time.Time {
 }
 
 // skipsWaiting reports whether p may enter unasked: as a moderator or administrator, a
-// proved member, or with the static key of an encoder, which cannot wait and receives no media.
+// proved member, or with the key of an encoder, which cannot wait and receives no media.
 func (a *Authority) skipsWaiting(p Principal, room cluster.Room) bool {
 	can := func(g auth.Grant) bool { return p.Allows(room.Name, g) }
 	switch {
+	case p.StreamKey != "":
+		return true
 	case !a.Enabled():
 		return false
 	case p.Joined:

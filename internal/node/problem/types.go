@@ -13,6 +13,7 @@ var types = []Type{
 	{"publication-not-found", http.StatusNotFound, "There is no such publication.", "GET /v1/rooms/{room}/publications lists the room's publications.", 0},
 	{"dead-letter-not-found", http.StatusNotFound, "There is no such dead letter.", "It was replayed or dropped, or its endpoint is no longer configured. GET /v1/webhooks/dead lists the dead letters.", 0},
 	{"revocation-not-found", http.StatusNotFound, "There is no such revocation.", "It was deleted or has expired, or it applies to a room that the token does not administer. GET /v1/revocations lists the revocations.", 0},
+	{"key-not-found", http.StatusNotFound, "There is no such stream key.", "GET /v1/rooms/{room}/keys lists the room's keys.", 0},
 	{"invite-not-found", http.StatusNotFound, "There is no such invite.", "It has expired or was deleted. GET /v1/rooms/{room}/invites lists the valid ones.", 0},
 	{"node-not-found", http.StatusNotFound, "There is no such node.", "GET /v1/nodes lists the cluster's nodes. The name self means the node that receives the request.", 0},
 	{"room-unowned", http.StatusNotFound, "No node owns this room.", "A room has an owner from its first publisher until a minute after its last participant has left.", 0},
@@ -51,6 +52,7 @@ var types = []Type{
 	{"alias-without-room", http.StatusUnprocessableEntity, "The bearer token does not name a room.", "On /api/whip and /api/whep the bearer token is the room name: 1 to 64 of A-Z a-z 0-9 . _ -. With authentication it is a token for exactly one room.", 0},
 
 	// Limits.
+	{"too-many-keys", http.StatusConflict, "The room has too many stream keys.", "A room can have 100. Delete those that are no longer used.", 0},
 	{"too-many-invites", http.StatusConflict, "The room has too many invites.", "A room can have 1000. Delete some; one invite can admit any number of guests.", 0},
 	{"registry-quota", http.StatusConflict, "The token's rooms hold too much of the registry.", "Delete rooms, invites or revocations that are no longer needed, or ask the operator. Kicks and locks are not limited.", 0},
 	{"too-many-sessions", http.StatusTooManyRequests, "This token or address has too many sessions.", "Close a session, or retry after the time in Retry-After.", 2},

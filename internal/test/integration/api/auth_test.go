@@ -164,6 +164,10 @@ var requiredToken = map[string]string{
 	"POST /v1/rooms/:room/mute":                        "moderate-key",
 	"POST /v1/rooms/:room/end":                         "moderate-key",
 
+	"GET /v1/rooms/:room/keys":           "admin-key-1",
+	"HEAD /v1/rooms/:room/keys":          "admin-key-1",
+	"POST /v1/rooms/:room/keys":          "admin-key-1",
+	"DELETE /v1/rooms/:room/keys/:id":    "admin-key-1",
 	"GET /v1/rooms/:room/invites":        "admin-key-1",
 	"HEAD /v1/rooms/:room/invites":       "admin-key-1",
 	"POST /v1/rooms/:room/invites":       "admin-key-1",

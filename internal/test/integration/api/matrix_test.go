@@ -16,11 +16,11 @@ const (
 	forModerators   = "moderate all"
 	forRecorders    = "record all"
 	forCallers      = "call all other-room" // the patterns name identities; see TestCallPermissions
-	forPublishers   = "guest invited member publish all"
+	forPublishers   = "guest invited member publish all stream-key"
 	forViewers      = "guest invited view-only member subscribe all"
 	forParticipants = forViewers + " publish moderate admin operator"
 	validTokens     = forParticipants + " record call other-room"
-	everyCaller     = validTokens + " anonymous public revoked"
+	everyCaller     = validTokens + " anonymous public revoked stream-key"
 	urlHolders      = forViewers + " anonymous public" // of a viewer's session
 )
 
@@ -68,6 +68,9 @@ var accessMatrix = map[string]string{
 	"DELETE /v1/rooms/:room/participants/:participant":        forModerators,
 	"POST /v1/rooms/:room/mute":                               forModerators,
 	"POST /v1/rooms/:room/end":                                forAdmins + " moderate",
+	"GET /v1/rooms/:room/keys":                                forAdmins,
+	"POST /v1/rooms/:room/keys":                               forAdmins,
+	"DELETE /v1/rooms/:room/keys/:id":                         forAdmins,
 	"GET /v1/rooms/:room/invites":                             forAdmins + " moderate",
 	"POST /v1/rooms/:room/invites":                            forAdmins + " moderate",
 	"DELETE /v1/rooms/:room/invites/:id":                      forAdmins + " moderate",
@@ -161,7 +164,7 @@ var matrixBodies = map[string]string{
 	"POST /v1/revocations":      `{"room":"demo","token_id":"none"}`,
 }
 
-// matrixToken returns the token of a kind of caller. All have the identity "ann".
+// matrixToken returns the token of a kind of caller. All but the stream key have the identity "ann".
 func matrixToken(b fixture.Room, caller string) string {
 	switch caller {
 	case "anonymous":
@@ -174,6 +177,8 @@ func matrixToken(b fixture.Room, caller string) string {
 		return b.Guest("ann")
 	case "invited":
 		return b.Join("", b.Invite(`{}`).As("ann"))
+	case "stream-key":
+		return b.StreamKey().Secret
 	case "view-only":
 		b.Set(`{"guests":["subscribe"]}`)
 		return b.Join("", b.Invite(`{}`).As("ann"))

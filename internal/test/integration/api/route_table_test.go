@@ -34,6 +34,10 @@ var tokenGrants = map[string]struct {
 var limitedGrants = map[string]auth.Grant{
 	"PATCH /v1/rooms/:room": auth.Moderate, // the lock and the program
 
+	"GET /v1/rooms/:room/keys":           auth.Admin,
+	"HEAD /v1/rooms/:room/keys":          auth.Admin,
+	"POST /v1/rooms/:room/keys":          auth.Admin,
+	"DELETE /v1/rooms/:room/keys/:id":    auth.Admin,
 	"GET /v1/rooms/:room/invites":        auth.Moderate,
 	"HEAD /v1/rooms/:room/invites":       auth.Moderate,
 	"POST /v1/rooms/:room/invites":       auth.Moderate,

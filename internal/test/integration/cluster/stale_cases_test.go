@@ -130,6 +130,15 @@ func staleCases() []staleCase {
 		{route: "POST /v1/rooms/:room/end", missed: steps{create}, send: followerGets("POST "+room+"/end", "", 204)},
 
 		{
+			route: "POST /v1/rooms/:room/keys", missed: steps{create},
+			send: followerGets("POST "+room+"/keys", "{}", 201), then: steps{leaderGets("GET "+room+"/keys", "").showing("$id")},
+		},
+		{route: "POST /v1/rooms/:room/keys", name: "deleted", before: steps{create}, missed: steps{remove}, send: followerGets("POST "+room+"/keys", "{}", 404)},
+		{
+			route: "DELETE /v1/rooms/:room/keys/:id", missed: steps{create, leaderGets("POST "+room+"/keys", "{}")},
+			send: followerGets("DELETE "+room+"/keys/$id", "", 204), then: steps{leaderGets("GET "+room+"/keys", "").without("$id")},
+		},
+		{
 			route: "POST /v1/rooms/:room/invites", before: steps{createWith(`,"guests":["subscribe"]`)}, missed: steps{patch(`{"guests":["publish","subscribe"]}`)},
 			send: followerGets("POST "+room+"/invites", `{"grants":["publish"]}`, 201), then: steps{leaderGets("GET "+room+"/invites", "").showing("$id")},
 		},

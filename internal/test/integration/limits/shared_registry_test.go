@@ -34,6 +34,7 @@ func testRegistryIsShared(t *testing.T) {
 		}, 15, false},
 		{"large rooms", "/v1/rooms", 0, func(i int) string { return fmt.Sprintf(`{"name":"acme-%d","members":[%s]}`, i, members) }, 20, true},
 		{"results of requests", "/v1/rooms", 0, func(int) string { return `{"name":"acme-large"}` }, 20, true},
+		{"stream keys", "/v1/rooms/acme-large/keys", 0, func(int) string { return `{"name":"` + long[:128] + `"}` }, 100, true},
 		{"invites", "/v1/rooms/acme-large/invites", 0, func(int) string { return `{"name":"` + long[:128] + `"}` }, 100, true},
 		{"many rooms", "/v1/rooms", 20, func(i int) string { return fmt.Sprintf(`{"name":"acme-%d"}`, i) }, 20, true},
 	} {
