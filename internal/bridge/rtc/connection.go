@@ -2,6 +2,7 @@ package rtc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -32,6 +33,8 @@ const (
 	maxStreams = 32
 	maxPacket  = 1500 // bytes
 )
+
+var errDTLS = fmt.Errorf("DTLS: %w", bridge.ErrTLS)
 
 // connection is a PeerConnection with its session on the server.
 type connection struct {
@@ -81,7 +84,7 @@ func newConnection(ctx context.Context, d bridge.Dialer, media *webrtc.MediaEngi
 		case c.pc.ICEConnectionState() == webrtc.ICEConnectionStateFailed:
 			end(fmt.Errorf("the server does not respond over UDP: %w", os.ErrDeadlineExceeded))
 		default:
-			end(fmt.Errorf("DTLS: %w", bridge.ErrTLS))
+			end(errDTLS)
 		}
 	})
 	return c, nil
@@ -129,6 +132,9 @@ func (c *connection) open(ctx context.Context, remote bridge.Remote, addTracks f
 	case <-c.connected:
 		return nil
 	case <-c.ended:
+		if errors.Is(c.err(), io.EOF) { // pion may report a failed handshake as closed
+			return fmt.Errorf("connect: %w", errDTLS)
+		}
 		return fmt.Errorf("connect: %w", c.err())
 	case <-ctx.Done():
 		return fmt.Errorf("connect over UDP: %w", ctx.Err())
