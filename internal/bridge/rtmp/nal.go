@@ -51,6 +51,10 @@ func parseNALConfig(codec string, record []byte) (sets [][]byte, lengthSize int,
 func normalizeNALUnits(data []byte, lengthSize int) (out []byte, err error) {
 	c, normal := cursor{rest: data}, lengthSize == 4
 	for len(c.rest) > 0 {
+		if len(c.rest) < lengthSize && len(bytes.TrimLeft(c.rest, "\x00")) == 0 {
+			data = data[:len(data)-len(c.rest)] // padding
+			break
+		}
 		normal = len(c.prefixed(lengthSize)) > 0 && normal
 	}
 	switch {
