@@ -34,21 +34,23 @@ type receiver struct {
 	passphrase string
 	keyLimit   *rate.Limiter
 	latency    time.Duration
-	next       uint32 // the sequence number of window[0]
-	window     []slot
-	needsACK   bool
-	ackNumber  uint32
-	ackTimes   [ackHistory]time.Time // by ACK number
-	nakTime    time.Time
-	rtt        time.Duration // 0 until measured
-	rttVar     time.Duration
+	// clock counts ticks, so that a stall of this process does not use up the latency.
+	clock     time.Duration
+	next      uint32 // the sequence number of window[0]
+	window    []slot
+	needsACK  bool
+	ackNumber uint32
+	ackTimes  [ackHistory]time.Time // by ACK number
+	nakTime   time.Time
+	rtt       time.Duration // 0 until measured
+	rttVar    time.Duration
 }
 
 const ackHistory = 128
 
 type slot struct {
 	packet   packet.Packet // nil while it is missing
-	deadline time.Time     // when to skip it
+	deadline time.Duration // when to skip it, by receiver.clock
 }
 
 func newReceiver(to peer, first uint32, latency time.Duration) *receiver {
@@ -83,6 +85,7 @@ func (r *receiver) run() {
 		case <-r.closed:
 			return
 		case <-ticker.C:
+			r.clock += ackInterval
 			r.deliver()
 			r.acknowledge()
 			r.repeatNAK()
@@ -120,8 +123,8 @@ func (r *receiver) insert(p packet.Packet) {
 	if i > len(r.window) {
 		r.sendNAK([]circular.Number{sequence(r.next + uint32(len(r.window))), h.PacketSequenceNumber.Dec()})
 	}
-	for deadline := time.Now().Add(r.latency); len(r.window) <= i; {
-		r.window = append(r.window, slot{deadline: deadline})
+	for len(r.window) <= i {
+		r.window = append(r.window, slot{deadline: r.clock + r.latency})
 	}
 	r.window[i].packet = p
 }
@@ -131,7 +134,7 @@ func (r *receiver) deliver() {
 	for len(r.window) > 0 && len(r.out) < cap(r.out) {
 		if s := r.window[0]; s.packet != nil {
 			r.out <- s.packet
-		} else if time.Now().Before(s.deadline) {
+		} else if r.clock < s.deadline {
 			return
 		}
 		r.window[0] = slot{}
