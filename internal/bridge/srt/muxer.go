@@ -9,6 +9,7 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/substructs"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -38,7 +39,7 @@ func newMuxer(audio, video *bridge.Format) (*muxer, error) {
 		case bridge.AAC:
 			m.audio.Codec = &codecs.MPEG4Audio{} // each frame brings its configuration
 		case frames.Opus:
-			m.audio.Codec = &codecs.Opus{ChannelCount: 2}
+			m.audio.Codec = &codecs.Opus{Desc: &substructs.OpusAudioDescriptor{ChannelConfigCode: 2}}
 		default:
 			return nil, errCodec
 		}

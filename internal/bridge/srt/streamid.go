@@ -11,7 +11,7 @@ const maxStreamID = 512
 
 // parseStreamID parses publish:ROOM[/PUB][:KEY] or #!::m=publish,r=ROOM[/PUB],s=KEY.
 func parseStreamID(id string) (r bridge.Request, ok bool) {
-	// Older versions of ffmpeg do not decode their URL's query. Keys and names contain no percent sign.
+	// Older versions of ffmpeg do not decode their URL's query.
 	if decoded, err := url.PathUnescape(id); err == nil {
 		id = decoded
 	}
