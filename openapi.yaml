@@ -2306,9 +2306,10 @@ components:
             height: { type: [integer, "null"], minimum: 0, maximum: 1080, description: "In pixels: an even number from 180. Default: 720." }
         transcode: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` adds smaller layers and other codecs while the room is watched; needs ffmpeg. Default: `off`." }
         hls: { type: [boolean, "null"], description: Whether the program is also served as low-latency HLS. }
+        rtsp: { type: [boolean, "null"], description: "Whether viewers may play by RTSP, on nodes with `--rtsp`. Turning it off ends their sessions." }
         direct: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` lets small calls connect browser to browser, which reveals the participants' addresses to each other. Default: `off`." }
         waiting_room: { type: [boolean, "null"], description: Whether a moderator admits each participant. }
-        e2ee: { type: [boolean, "null"], description: "Whether clients encrypt the media end to end. It excludes `record`, `transcode`, `hls` and `mix` (409 `room-encrypted`), and cannot change while the room has a publisher or a running recording (409 `room-in-use`)." }
+        e2ee: { type: [boolean, "null"], description: "Whether clients encrypt the media end to end. It excludes `record`, `transcode`, `hls`, `rtsp` and `mix` (409 `room-encrypted`), and cannot change while the room has a publisher or a running recording (409 `room-in-use`)." }
         locked: { type: [boolean, "null"], description: "If true, only moderators may join or start a session. Current participants are not affected." }
         protected: { type: [boolean, "null"], description: Read-only. Such fields are accepted so that the body of a GET can be sent back; changing one returns 422. Ignored if `password` is set. }
         created: { type: [string, "null"], description: "Read-only. Marks the body as a copy: `warnings` and `on_air` are then ignored, as are `live`, `publications` and `viewers` while the room is in use. A POST of a copy ignores all read-only fields except `protected`." }
@@ -2445,7 +2446,7 @@ components:
     room:
       type: object
       additionalProperties: false
-      required: [name, wait, conflict, members, max_publications, max_viewers, history, record, program, locked, protected, public, guests, member_proof, transcode, hls, backup, program_audio, mix, direct, waiting_room, e2ee, warnings, created, on_air, live, publications, viewers, urls]
+      required: [name, wait, conflict, members, max_publications, max_viewers, history, record, program, locked, protected, public, guests, member_proof, transcode, hls, rtsp, backup, program_audio, mix, direct, waiting_room, e2ee, warnings, created, on_air, live, publications, viewers, urls]
       properties:
         name: { $ref: "#/components/schemas/name" }
         wait: { type: boolean }
@@ -2463,6 +2464,7 @@ components:
         member_proof: { type: string, enum: [token, name] }
         transcode: { type: string, enum: ["off", auto] }
         hls: { type: boolean }
+        rtsp: { type: boolean }
         direct: { type: string, enum: ["off", auto] }
         waiting_room: { type: boolean }
         e2ee: { type: boolean }
@@ -2504,6 +2506,9 @@ components:
             meet: { type: string, format: uri }
             embed: { type: string, format: uri }
             hls: { type: string, format: uri, description: Works if the room has `hls`. }
+            rtmp: { type: string, format: uri, description: The server for an encoder. Absent if the node does not listen for RTMP. }
+            srt: { type: string, format: uri, description: "For an encoder, which appends `:KEY`. Absent without `--srt`." }
+            rtsp: { type: string, format: uri, description: Works if the room has `rtsp`. Absent without `--rtsp`. }
       example:
         name: demo
         wait: true
@@ -2521,6 +2526,7 @@ components:
         member_proof: token
         transcode: "off"
         hls: false
+        rtsp: false
         direct: "off"
         waiting_room: false
         e2ee: false

@@ -80,6 +80,7 @@ type Gateway struct {
 	api           *api.Server
 
 	recordingSpace recordingSpace
+	rtspURL        string // "" without --rtsp
 
 	startupFiles fileWatcher // the reloadable files as New found them
 	reloader     *reloader   // nil without ReloadOn

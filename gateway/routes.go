@@ -37,7 +37,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 			Node: g.node, Access: g.access, Proxy: proxy, Table: table, Directory: directory,
 			WHIP: g.whip, WHEP: g.whep, RequireAuth: cfg.SessionRequireAuth, Transcoder: g.transcoder,
 		},
-		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, Transcoder: g.transcoder},
+		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, RTSPURL: g.rtspURL, Transcoder: g.transcoder},
 		&control.Sessions{Locate: locate, Registry: registry, Tokens: g.access.Sessions, Directory: directory, Table: table, SFU: g.sfu},
 		&control.Publications{Locate: locate, Rooms: g.rooms, Storage: g.access.Storage, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},

@@ -19,7 +19,7 @@ type roomView struct {
 	MaxViewers                            int    `json:"max_viewers"`
 	MemberProof                           string `json:"member_proof"`
 	Transcode, Backup, Direct             string
-	HLS, E2EE                             bool
+	HLS, RTSP, E2EE                       bool
 	WaitingRoom                           bool   `json:"waiting_room"`
 	ProgramAudio                          string `json:"program_audio"`
 	OnAir                                 struct {
@@ -75,6 +75,7 @@ func (r roomView) fields() [][]string {
 		{"mix", r.mixText()},
 		{"transcode", r.Transcode},
 		{"hls", yesNo(r.HLS)},
+		{"rtsp", yesNo(r.RTSP)},
 		{"direct", r.Direct},
 		{"e2ee", yesNo(r.E2EE)},
 		{"record", r.Record},
@@ -82,9 +83,11 @@ func (r roomView) fields() [][]string {
 		{"max-viewers", limitText(r.MaxViewers)},
 		{"history", limitText(r.History)},
 	}
-	if url, ok := r.URLs["hls"]; ok { // the setting has that name
-		delete(r.URLs, "hls")
-		r.URLs["playlist"] = url
+	for setting, label := range map[string]string{"hls": "playlist", "rtsp": "rtsp-url"} {
+		if url, ok := r.URLs[setting]; ok { // the setting has that name
+			delete(r.URLs, setting)
+			r.URLs[label] = url
+		}
 	}
 	rows = append(rows, urlFields(r.URLs)...)
 	for _, warning := range r.Warnings {

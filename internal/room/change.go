@@ -49,6 +49,7 @@ type Change struct {
 
 	Transcode    jsonbody.Field[string]    `json:"transcode" want:"\"off\" or \"auto\""`
 	HLS          jsonbody.Field[bool]      `json:"hls"`
+	RTSP         jsonbody.Field[bool]      `json:"rtsp"`
 	Backup       jsonbody.Field[string]    `json:"backup"`
 	ProgramAudio jsonbody.Field[string]    `json:"program_audio"`
 	Mix          jsonbody.Field[mixChange] `json:"mix"`
@@ -63,7 +64,7 @@ type Change struct {
 func (c Change) IsModeration() bool {
 	administration := c.Name.Set || c.Wait.Set || c.Conflict.Set || c.MaxPublications.Set || c.MaxViewers.Set || c.History.Set ||
 		c.Password.Set || c.Members.Set || c.Record.Set || c.Public.Set || c.Guests.Set || c.MemberProof.Set || c.Transcode.Set || c.HLS.Set ||
-		c.Direct.Set || c.E2EE.Set
+		c.RTSP.Set || c.Direct.Set || c.E2EE.Set
 	return (c.Locked.Set || c.WaitingRoom.Set || c.Program.Set || c.Backup.Set || c.ProgramAudio.Set || c.Mix.Set) && !administration
 }
 
@@ -139,6 +140,7 @@ func (e edit) apply(r cluster.Room) cluster.Room {
 	c.Public.Apply(&r.Public)
 	c.MemberProof.Apply(&r.MemberProof)
 	c.HLS.Apply(&r.HLS)
+	c.RTSP.Apply(&r.RTSP)
 	c.Backup.Apply(&r.Backup)
 	c.ProgramAudio.Apply(&r.ProgramAudio)
 	c.WaitingRoom.Apply(&r.WaitingRoom)

@@ -12,7 +12,7 @@ import (
 // checkEncryption refuses settings that combine e2ee with one that decodes the media.
 func checkEncryption(r cluster.Room) error {
 	var conflicts []string
-	for name, on := range map[string]bool{"record": r.Record, "transcode": r.Transcode, "hls": r.HLS, "mix": r.Mix != nil} {
+	for name, on := range map[string]bool{"record": r.Record, "transcode": r.Transcode, "hls": r.HLS, "rtsp": r.RTSP, "mix": r.Mix != nil} {
 		if on && r.E2EE {
 			conflicts = append(conflicts, name)
 		}

@@ -29,6 +29,8 @@ type Rooms struct {
 	Service *room.Service
 	SFU     *sfu.Rooms
 	BaseURL string
+	// The base URLs of the other protocols, such as rtmp://host:1935; "" if off.
+	RTMPURL, SRTURL, RTSPURL string
 	// Transcoder decides the warnings about HLS.
 	Transcoder room.Transcoder
 }

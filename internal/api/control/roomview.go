@@ -28,6 +28,7 @@ type roomView struct {
 	MemberProof     string       `json:"member_proof"`
 	Transcode       string       `json:"transcode"`
 	HLS             bool         `json:"hls"`
+	RTSP            bool         `json:"rtsp"`
 	Backup          *string      `json:"backup"`
 	ProgramAudio    *string      `json:"program_audio"`
 	Mix             *mixView     `json:"mix"`
@@ -65,6 +66,17 @@ type roomURLs struct {
 	Meet    string `json:"meet"`
 	Embed   string `json:"embed"`
 	HLS     string `json:"hls"`
+	RTMP    string `json:"rtmp,omitempty"`
+	SRT     string `json:"srt,omitempty"`
+	RTSP    string `json:"rtsp,omitempty"`
+}
+
+// streamURL returns "" for a protocol that is off.
+func streamURL(base, rest string) string {
+	if base == "" {
+		return ""
+	}
+	return base + rest
 }
 
 // onAirView names what viewers of the program receive now.
@@ -100,6 +112,7 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		MemberProof:     h.Access.Policy.ProofOf(r),
 		Transcode:       room.TranscodeOff,
 		HLS:             r.HLS,
+		RTSP:            r.RTSP,
 		Backup:          httpx.StringOrNil(r.Backup),
 		ProgramAudio:    httpx.StringOrNil(r.ProgramAudio),
 		callSettings:    callSettingsOf(r),
@@ -118,6 +131,9 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 			Meet:    h.BaseURL + "/meet/" + r.Name,
 			Embed:   h.BaseURL + "/embed/" + r.Name,
 			HLS:     h.BaseURL + "/hls/" + r.Name + "/index.m3u8",
+			RTMP:    streamURL(h.RTMPURL, "/"+r.Name),
+			SRT:     streamURL(h.SRTURL, "?streamid=publish:"+r.Name),
+			RTSP:    streamURL(h.RTSPURL, "/"+r.Name),
 		},
 	}
 	if r.Replace {
