@@ -13,7 +13,7 @@ import (
 )
 
 // Consistency says how current this node's copy of the registry must be before a route's
-// handler runs. The zero value is Current for POST, PATCH and DELETE under /v1, and
+// handler runs. The zero value is Current for POST, PUT, PATCH and DELETE under /v1, and
 // otherwise Local.
 type Consistency int
 

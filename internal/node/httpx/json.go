@@ -52,9 +52,12 @@ func DecodeJSON(w http.ResponseWriter, r *http.Request, body []byte, v any) erro
 		return nil
 	}
 	if !isJSON(r.Header.Get("Content-Type"), body) {
-		if r.Method == http.MethodPatch {
+		switch r.Method {
+		case http.MethodPatch:
 			w.Header().Set("Accept-Patch", "application/json, application/merge-patch+json")
-		} else {
+		case http.MethodPut: // RFC 9110 section 15.5.16
+			w.Header().Set("Accept", "application/json")
+		default:
 			w.Header().Set("Accept-Post", "application/json")
 		}
 		return problem.Newf("media-type", "Send a JSON object as application/json.")

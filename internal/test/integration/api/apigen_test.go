@@ -19,7 +19,7 @@ import (
 type requestGenerator struct {
 	doc        *openapi3.T
 	operations []apiOperation // all methods
-	mutating   []apiOperation // POST, PATCH and DELETE only
+	mutating   []apiOperation // POST, PUT, PATCH and DELETE only
 	offers     []string       // valid publisher and viewer offers
 
 	mu      sync.Mutex // guards the fields below
@@ -60,7 +60,7 @@ func newGenerator(doc *openapi3.T, seed uint64, offers ...string) *requestGenera
 	}
 	slices.SortFunc(g.operations, func(a, b apiOperation) int { return strings.Compare(a.path+a.method, b.path+b.method) })
 	for _, op := range g.operations {
-		if op.method == "POST" || op.method == "PATCH" || op.method == "DELETE" {
+		if op.method == "POST" || op.method == "PUT" || op.method == "PATCH" || op.method == "DELETE" {
 			g.mutating = append(g.mutating, op)
 		}
 	}

@@ -156,7 +156,7 @@ func TestPreflight(t *testing.T) {
 					t.Errorf("%s: %s may not be sent", path, name)
 				}
 			}
-			if got := resp.Header.Get("Access-Control-Allow-Methods"); got != "OPTIONS, GET, HEAD, POST, PATCH, DELETE" {
+			if got := resp.Header.Get("Access-Control-Allow-Methods"); got != "OPTIONS, GET, HEAD, POST, PUT, PATCH, DELETE" {
 				t.Errorf("%s: the methods are %q", path, got)
 			}
 			exposed := strings.Split(resp.Header.Get("Access-Control-Expose-Headers"), ", ")
