@@ -54,6 +54,7 @@ var mayImport = map[string][]string{
 	"internal/bridge/srt":             {"github.com/bluenviron/mediacommon", "github.com/datarhei/gosrt", "golang.org/x/time"},
 	"internal/bridge/rtsp":            {"sfu/bitstream", "egress", "github.com/bluenviron", "github.com/pion"},
 	"internal/bridge/rtspout":         {"egress", "github.com/bluenviron/gortsplib", "github.com/pion"},
+	"internal/bridge/remote":          {"golang.org/x/crypto"},
 	"internal/broadcast/frameio":      {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},
 	"internal/broadcast/hls":          {"golang.org/x/time"},
 	"internal/broadcast/hls/packager": {"github.com/bluenviron/mediacommon", "github.com/pion"},

@@ -190,6 +190,8 @@ func Decode(t Type, text json.RawMessage) (data any, err error) {
 		data, err = decode[Recording](text)
 	case RecordingComposing, RecordingComposed, RecordingComposeFailed:
 		data, err = decode[Composite](text)
+	case SourceChanged, DestinationChanged:
+		data, err = decode[Remote](text)
 	case ModeChanged, PathChanged:
 		data, err = decode[PathChange](text)
 	case MessageSent:

@@ -127,6 +127,9 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	r.localViewers.add(s)
 	if !live {
 		s.idleSince = time.Now()
+		if r.localViewers[publication] == 1 { // a follower may start the publication for it
+			r.notifyFollowers()
+		}
 	} else {
 		s.setLive(true)
 	}

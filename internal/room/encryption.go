@@ -31,6 +31,11 @@ func (s *Service) checkEncryptionChange(current, changed cluster.Room) error {
 	if current.E2EE == changed.E2EE {
 		return nil
 	}
+	for _, kind := range []cluster.ItemKind{cluster.SourceItem, cluster.DestinationItem} {
+		if changed.E2EE && len(s.node.Registry.Items(kind, current.Name)) > 0 {
+			return problem.Newf("room-encrypted", "e2ee cannot be combined with sources or destinations. Delete them first.")
+		}
+	}
 	if state, _ := s.reconciler.hub.State(current.Name); len(state.Recordings) > 0 {
 		return problem.Newf("room-in-use", "e2ee cannot change while the room is being recorded. Stop the recording first.")
 	}

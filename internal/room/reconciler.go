@@ -52,6 +52,7 @@ type syncedRoom struct {
 	revision uint64
 	ended    time.Time // of the last call that a moderator ended
 	warnings []string  // already logged
+	wait     bool      // the setting, or an on-demand source
 	adopted  bool      // the SFU had it as an implicit room before
 }
 
@@ -69,7 +70,9 @@ func newReconciler(cfg Config) *reconciler {
 }
 
 func (r *reconciler) apply(c cluster.Change) {
-	switch {
+	switch item, _ := c.Item(); {
+	case item.Kind == cluster.SourceItem:
+		r.changed.Add(item.Room)
 	case c.Room != nil:
 		r.changed.Add(c.Room.Name)
 	case c.Before != nil:
@@ -210,7 +213,8 @@ func (r *reconciler) syncLocked(name string) (cluster.Room, error) {
 			return want, err
 		}
 	}
-	if !registered || synced && have.revision == want.Revision {
+	wait := want.Wait || registered && HasOnDemandSource(r.node.Registry, name)
+	if !registered || synced && have.revision == want.Revision && have.wait == wait {
 		return want, nil
 	}
 	if !synced {
@@ -222,7 +226,7 @@ func (r *reconciler) syncLocked(name string) (cluster.Room, error) {
 		mix = want.Mix.Name
 	}
 	err = r.sfu.Put(name, sfu.Settings{
-		Wait: want.Wait, Replace: want.Replace, MaxPublications: want.MaxPublications, MaxViewers: want.MaxViewers,
+		Wait: wait, Replace: want.Replace, MaxPublications: want.MaxPublications, MaxViewers: want.MaxViewers,
 		Program: want.Program, ProgramAudio: want.ProgramAudio, Backup: want.Backup, Mix: mix, Transcode: want.Transcode,
 	})
 	if err != nil {
@@ -234,7 +238,7 @@ func (r *reconciler) syncLocked(name string) (cluster.Room, error) {
 			r.log.Warn("room settings need attention", "room", name, "warning", warning)
 		}
 	}
-	r.synced[name] = syncedRoom{want.Created, want.Revision, ended, warnings, have.adopted}
+	r.synced[name] = syncedRoom{want.Created, want.Revision, ended, warnings, wait, have.adopted}
 	if callEnded || implicitEnded { // the next log gets the settings as soon as this one has closed
 		r.ended.Store(name, ended)
 		r.changed.Add(settingsOnly + name)

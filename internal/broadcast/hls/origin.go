@@ -72,6 +72,9 @@ func (o *origin) get(ctx context.Context, r Request) (*Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.IsPlaylist() { // requests for media are not authorized
+		o.cfg.Demand(ctx, r.room, "")
+	}
 	response, err := o.ask(ctx, r)
 	if err != nil && r.mayStart() {
 		if after, _ := o.audienceFor(r); after != before { // that ended the packager, and the next one can serve r

@@ -57,6 +57,8 @@ type Config struct {
 	Transcoder *transcode.Service
 	// IsPublic reports whether every caller may play a room on this node.
 	IsPublic func(cluster.Room) bool
+	// Demand, if set, starts the on-demand sources of a publication. It gives their room an owner.
+	Demand   func(ctx context.Context, room, publication string)
 	InFlight *inflight.Budget // counts the requests of other nodes
 
 	CacheSize int64 // bytes; 0 selects the default
@@ -89,6 +91,9 @@ func New(cfg Config) *Service {
 	}
 	if cfg.MaxRooms <= 0 {
 		cfg.MaxRooms = defaultMaxRooms
+	}
+	if cfg.Demand == nil {
+		cfg.Demand = func(context.Context, string, string) {}
 	}
 	s := &Service{
 		node: cfg.Node, rpc: cfg.RPC, origin: newOrigin(cfg), cache: newCache(cfg.CacheSize), flights: newFlights(),
@@ -147,6 +152,11 @@ func (s *Service) Get(ctx context.Context, r Request) (*Response, error) {
 func (s *Service) get(ctx context.Context, r Request, furthest source) (*Response, error) {
 	s.misses.Add(1)
 	r = r.clone()
+	if r.mayStart() && s.node.Clustered() {
+		if _, owned := s.node.Registry.Owner(r.room); !owned {
+			s.origin.cfg.Demand(ctx, r.room, "")
+		}
+	}
 	var giveUp time.Time
 	for {
 		from, peer, err := s.sourceOf(r, furthest)

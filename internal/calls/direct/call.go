@@ -77,6 +77,7 @@ type call struct {
 type observation struct {
 	now      time.Time
 	settings cluster.Room
+	pushed   bool // the room has an enabled destination
 	events.State
 	load float64
 	// publisher returns the person behind a session on this node.
@@ -175,7 +176,7 @@ func (c *call) blocker(o *observation, peers []Peer) string {
 		return reasonMix
 	case slices.ContainsFunc(o.Publications, isMuted):
 		return reasonMuted
-	case hasViewer:
+	case hasViewer || o.pushed:
 		return reasonViewer
 	case c.size > maxLimit:
 		return reasonSize

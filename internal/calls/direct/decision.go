@@ -18,7 +18,7 @@ const (
 	reasonHLS       = "hls"
 	reasonMix       = "mix"
 	reasonMuted     = "muted"    // only the gateway can enforce a moderator's mute
-	reasonViewer    = "viewer"   // a WHEP viewer that is not a participant
+	reasonViewer    = "viewer"   // a WHEP viewer that is not a participant, or a destination
 	reasonSize      = "size"     // more participants than the limit
 	reasonNetwork   = "network"  // the limit is 1
 	reasonHold      = "hold"     // the last change is less than holdTime ago

@@ -35,6 +35,8 @@ const (
 type Config struct {
 	Settings func(room string) (cluster.Room, bool)
 	Owns     func(room string) bool
+	// IsPushed, if set, reports whether the room has an enabled destination.
+	IsPushed func(room string) bool
 	// Publisher returns the person behind a session on this node.
 	Publisher func(session string) (access.Participant, bool)
 	Load      func() float64 // of this node, 0 to 1
@@ -72,7 +74,9 @@ func (s *Service) onRoomChanged(room string) {
 
 // Apply receives a registry change. It does not block.
 func (s *Service) Apply(c cluster.Change) {
-	switch {
+	switch item, _ := c.Item(); {
+	case item.Kind == cluster.DestinationItem:
+		s.due.Add(item.Room)
 	case c.Room != nil && c.Room.Direct:
 		s.due.Add(c.Room.Name)
 	case c.Before != nil && c.Before.Direct:
@@ -146,6 +150,7 @@ func (s *Service) update(room string) {
 		o.State, _ = s.cfg.Hub.State(room)
 	}
 	o.load = s.cfg.Load()
+	o.pushed = s.cfg.IsPushed != nil && s.cfg.IsPushed(room)
 	plan, changes := s.updateCall(room, &o)
 	s.cfg.Rooms.SetStandby(room, plan.Standby)
 	if !owned || !known && len(o.Participants) == 0 {

@@ -121,6 +121,14 @@ var types = []Type{
 	{"thumbnail-unavailable", http.StatusConflict, "The publication has no picture to show.", "The detail has the reason: it has no video, its video is muted or too large, or no keyframe has arrived.", 0},
 	{"transcoder-unavailable", http.StatusServiceUnavailable, "This needs ffmpeg, which is missing, busy or failing.", "The detail has the reason. The operator can install ffmpeg, or name it with --ffmpeg.", 5},
 
+	// Sources and destinations.
+	{"source-not-found", http.StatusNotFound, "There is no such source.", "GET /v1/rooms/{room}/sources lists the room's sources.", 0},
+	{"destination-not-found", http.StatusNotFound, "There is no such destination.", "GET /v1/rooms/{room}/destinations lists the room's destinations.", 0},
+	{"too-many-sources", http.StatusConflict, "The room has too many sources.", "A room can have 16. Delete one, or use another room.", 0},
+	{"too-many-destinations", http.StatusConflict, "The room has too many destinations.", "A room can have 8. Delete one.", 0},
+	{"invalid-url", http.StatusUnprocessableEntity, "The URL cannot be used.", "A source takes rtsp, rtsps, http or https. A destination takes rtmp, rtmps, srt, http or https.", 0},
+	{"address-not-allowed", http.StatusUnprocessableEntity, "The node may not connect to this address.", "Private and loopback addresses need --dial-allow, as do all addresses on a node without authentication. Link-local addresses and the admin and cluster ports are never allowed.", 0},
+
 	// Recordings.
 	{"composite-not-found", http.StatusNotFound, "The recording has no composed video.", "None was requested, or it failed: see composite.error in the recording. POST /v1/recordings/{id}/composite makes one.", 0},
 	{"recording-running", http.StatusConflict, "A recording is already running.", "GET /v1/rooms/{room}/recordings lists it. Stop it before you start another.", 0},

@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -84,7 +86,7 @@ func (p *Placer) Place(ctx context.Context, o Offer) (node string, err error) {
 	}
 	settings, _ := registry.Room(o.Room)
 	if !owned {
-		if o.Viewer && !settings.Wait {
+		if o.Viewer && !settings.Wait && !room.HasOnDemandSource(registry, o.Room) {
 			return self, nil // which reports that the room is not live
 		}
 		owner.Node = ""
@@ -195,6 +197,26 @@ func (p *Placer) Claim(ctx context.Context, room string) (cluster.Owner, error) 
 		target = candidates[0]
 	}
 	return p.node.Registry.Claim(ctx, cluster.Request{}, room, target.Node, target.Incarnation)
+}
+
+// Assign gives an ownerless room that no client asks for to a node, if possible in the region
+// of its last owner. The choice is random, because many rooms arrive before any load is reported.
+func (p *Placer) Assign(ctx context.Context, room string) error {
+	nodes := p.Candidates()
+	if p.acceptsRooms() && (len(nodes) == 0 || !p.node.Load().Full) {
+		nodes = append(nodes, p.node.Registry.Self())
+	}
+	if len(nodes) == 0 {
+		return problem.New("stopping")
+	}
+	last, _ := p.node.Registry.Owner(room)
+	region := p.node.RegionOf(cmp.Or(last.Node, last.Previous, p.node.ID))
+	if near := slices.DeleteFunc(slices.Clone(nodes), func(m cluster.Member) bool { return p.node.RegionOf(m.Node) != region }); len(near) > 0 {
+		nodes = near
+	}
+	target := nodes[rand.N(len(nodes))] //nolint:gosec // spreading needs no secure randomness
+	_, err := p.node.Registry.Claim(ctx, cluster.Request{}, room, target.Node, target.Incarnation)
+	return err
 }
 
 // acceptsRooms reports whether this node may get new rooms. It is false from the start

@@ -149,6 +149,22 @@ func (q *Requests) Resume(room string) error {
 	return nil
 }
 
+// Publications returns what a room's manual recordings record, with "" for the whole room. It
+// includes those that wait to be resumed.
+func (q *Requests) Publications(room string) (names []string) {
+	for _, m := range q.archive.Running(room) {
+		if !m.Auto {
+			names = append(names, m.Publication)
+		}
+	}
+	for _, r := range q.load(room) {
+		if !r.Stopped {
+			names = append(names, r.Latest.Publication)
+		}
+	}
+	return names
+}
+
 // CheckRoom returns an error if the room's settings rule out a recording.
 func (q *Requests) CheckRoom(room string) error {
 	if settings, _ := q.registry.Room(room); settings.E2EE {

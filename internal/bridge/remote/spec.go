@@ -1,0 +1,108 @@
+package remote
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+)
+
+// Limits, in bytes.
+const (
+	maxURL                       = 2048
+	maxSecret                    = 4096
+	minPassphrase, maxPassphrase = 10, 79 // of SRT
+)
+
+// Kind is Source or Destination.
+type Kind string
+
+// The kinds, as the API names them.
+const (
+	Source      Kind = "source"
+	Destination Kind = "destination"
+)
+
+func (k Kind) item() cluster.ItemKind {
+	if k == Source {
+		return cluster.SourceItem
+	}
+	return cluster.DestinationItem
+}
+
+// schemes returns the URL schemes of the kind with their default ports.
+func (k Kind) schemes() map[string]string {
+	if k == Source {
+		return map[string]string{"rtsp": "554", "rtsps": "322", "http": "80", "https": "443"}
+	}
+	return map[string]string{"rtmp": "1935", "rtmps": "443", "srt": "", "http": "80", "https": "443"}
+}
+
+// ID identifies a source or a destination. The name of a source is that of its publication.
+type ID struct {
+	Kind       Kind
+	Room, Name string
+}
+
+// Endpoint holds the write-only settings. Its JSON is stored.
+type Endpoint struct {
+	URL    string `json:"url,omitempty"`
+	Secret string `json:"secret,omitempty"`
+}
+
+// Options holds the settings that may be shown. Its JSON is stored.
+type Options struct {
+	OnDemand    bool   `json:"on_demand,omitempty"`   // of a source; room.HasOnDemandSource reads it too
+	Publication string `json:"publication,omitempty"` // of a destination; "" for the program
+	Disabled    bool   `json:"disabled,omitempty"`    // of a destination
+}
+
+func (o Options) validate() error {
+	if o.Publication != "" && !name.Valid(o.Publication) {
+		return problem.InvalidField("publication must be the name of a publication, or null for the program.")
+	}
+	return nil
+}
+
+// parse validates the endpoint, and returns its URL and HOST:PORT. Errors quote nothing of it.
+func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
+	if len(e.Secret) > maxSecret || strings.ContainsFunc(e.Secret, unicode.IsControl) {
+		return nil, "", problem.InvalidField("secret must have at most %d bytes, without control characters.", maxSecret)
+	}
+	if e.URL == "" || len(e.URL) > maxURL {
+		return nil, "", problem.Newf("invalid-url", "url must have 1 to %d bytes.", maxURL)
+	}
+	// A # in a password would make its beginning the port, which is shown. The usual stream
+	// IDs of SRT begin with one.
+	text := e.URL
+	if before, query, ok := strings.Cut(text, "?"); ok && strings.HasPrefix(strings.ToLower(text), "srt:") {
+		text = before + "?" + strings.ReplaceAll(query, "#", "%23")
+	}
+	if u, err = url.Parse(text); err != nil || strings.ContainsAny(text, "# ") {
+		return nil, "", problem.Newf("invalid-url", "url is malformed. Percent-encode special characters, or send the password as secret.")
+	}
+	port, known := k.schemes()[u.Scheme]
+	port = cmp.Or(u.Port(), port)
+	number, err := strconv.ParseUint(port, 10, 16)
+	switch {
+	case !known:
+		return nil, "", problem.Newf("invalid-url", "The scheme of a %s must be one of %s.", k, strings.Join(slices.Sorted(maps.Keys(k.schemes())), ", "))
+	case u.Hostname() == "":
+		return nil, "", problem.Newf("invalid-url", "url needs a host.")
+	case err != nil || number == 0:
+		return nil, "", problem.Newf("invalid-url", "url needs a port from 1 to 65535.")
+	case strings.HasPrefix(u.Scheme, "rtmp") && strings.Trim(u.Path, "/") == "":
+		return nil, "", problem.Newf("invalid-url", "An RTMP URL needs a path, such as /live.")
+	case u.Scheme == "srt" && e.Secret != "" && (len(e.Secret) < minPassphrase || len(e.Secret) > maxPassphrase):
+		return nil, "", problem.InvalidField("secret, the passphrase of SRT, must have %d to %d bytes.", minPassphrase, maxPassphrase)
+	}
+	return u, net.JoinHostPort(u.Hostname(), port), nil
+}

@@ -1,0 +1,172 @@
+package remote
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+)
+
+// resolveTimeout limits the check of a new URL's host name. Each connection checks it again.
+const resolveTimeout = 2 * time.Second
+
+// record is the value of a source or destination in the registry.
+type record struct {
+	Options
+	Endpoint        // empty if it is sealed
+	Sealed   []byte `json:"sealed,omitempty"`
+	Target   string `json:"target"`
+
+	id       ID
+	revision uint64
+}
+
+func decode(k Kind, item cluster.Item) record {
+	r := record{id: ID{k, item.Room, item.Name}, revision: item.Revision}
+	_ = json.Unmarshal(item.Value, &r) // what cannot be read gets causeInvalidURL
+	return r
+}
+
+// records returns a room's records of some kinds, each sorted by name.
+func (s *Service) records(room string, kinds ...Kind) (list []record) {
+	for _, k := range kinds {
+		for _, item := range s.cfg.Node.Registry.Items(k.item(), room) {
+			list = append(list, decode(k, item))
+		}
+	}
+	return list
+}
+
+// Info describes a source or destination, without its secrets.
+type Info struct {
+	ID
+	Options
+	Status
+	Target string // scheme, host and port
+	Sealed bool
+	Node   string // the room's owner, or ""
+}
+
+func (s *Service) describe(r record) Info {
+	info := Info{ID: r.id, Options: r.Options, Status: Status{State: idle}, Target: r.Target, Sealed: r.Sealed != nil}
+	if owner, remote := s.cfg.Node.RemoteOwner(r.id.Room); remote { // otherwise it would have served the request
+		info.Node, info.Status = owner, Status{retrying, causeCutOff}
+		return info
+	}
+	if s.cfg.Node.Owns(r.id.Room) {
+		info.Node = s.cfg.Node.ID
+	}
+	if t := s.supervisor(r.id.Room).task(r.id); t != nil && t.record.revision == r.revision {
+		info.Status = t.status()
+	}
+	return info
+}
+
+// Put creates or replaces a source or destination. Unchanged settings keep their connection.
+func (s *Service) Put(ctx context.Context, id ID, e Endpoint, o Options) (_ Info, created bool, err error) {
+	r := record{id: id, Endpoint: e, Options: o}
+	if r.Target, err = s.check(ctx, r); err != nil {
+		return Info{}, false, err
+	}
+	registry := s.cfg.Node.Registry
+	item, exists := registry.Item(id.Kind.item(), id.Room, id.Name)
+	if old := decode(id.Kind, item); exists && old.Options == o && (old.Sealed != nil) == (s.cfg.Key != nil) {
+		if stored, _ := s.cfg.Key.open(old); stored == e {
+			return s.describe(old), false, nil
+		}
+	}
+	if err := s.cfg.Key.seal(&r); err != nil {
+		return Info{}, false, err
+	}
+	value, err := json.Marshal(r)
+	if err != nil {
+		return Info{}, false, err
+	}
+	item, err = registry.PutItem(ctx, cluster.Request{}, cluster.Item{Kind: id.Kind.item(), Room: id.Room, Name: id.Name, Value: value})
+	if errors.Is(err, cluster.ErrLimit) {
+		err = problem.New("too-many-" + string(id.Kind) + "s")
+	}
+	if err != nil {
+		return Info{}, false, err
+	}
+	s.cfg.Reconcile(id.Room) // the next viewer may already wait
+	return s.describe(decode(id.Kind, item)), !exists, nil
+}
+
+// check validates a new record and returns its target.
+func (s *Service) check(ctx context.Context, r record) (target string, err error) {
+	if !name.Valid(r.id.Name) {
+		return "", problem.New("not-found")
+	}
+	room, err := s.room(r.id.Room)
+	if err != nil {
+		return "", err
+	}
+	if room.E2EE {
+		return "", problem.Newf("room-encrypted", "A room with e2ee cannot have a %s, because the node does not have the media keys.", r.id.Kind)
+	}
+	if err := r.validate(); err != nil {
+		return "", err
+	}
+	u, address, err := r.parse(r.id.Kind)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	if _, err := s.cfg.Dialer.Resolve(ctx, address); errors.Is(err, bridge.ErrAddress) {
+		return "", problem.New("address-not-allowed")
+	}
+	return u.Scheme + "://" + address, nil
+}
+
+func (s *Service) room(name string) (cluster.Room, error) {
+	room, created := s.cfg.Node.Registry.Room(name)
+	if !created {
+		return room, problem.Newf("room-not-found", "Sources and destinations need a created room. Create it with POST /v1/rooms, or PATCH it if it is live.")
+	}
+	return room, nil
+}
+
+// List returns a room's sources or destinations. Only the room's owner knows their states.
+func (s *Service) List(k Kind, room string) (list []Info, err error) {
+	if _, err := s.room(room); err != nil {
+		return nil, err
+	}
+	for _, r := range s.records(room, k) {
+		list = append(list, s.describe(r))
+	}
+	return list, nil
+}
+
+// Get returns one item of List.
+func (s *Service) Get(id ID) (Info, error) {
+	if _, err := s.room(id.Room); err != nil {
+		return Info{}, err
+	}
+	item, exists := s.cfg.Node.Registry.Item(id.Kind.item(), id.Room, id.Name)
+	if !exists {
+		return Info{}, id.notFound()
+	}
+	return s.describe(decode(id.Kind, item)), nil
+}
+
+// Delete removes a source or destination. Its connection closes soon after.
+func (s *Service) Delete(ctx context.Context, id ID) error {
+	if _, err := s.Get(id); err != nil {
+		return err
+	}
+	err := s.cfg.Node.Registry.DeleteItem(ctx, cluster.Request{}, id.Kind.item(), id.Room, id.Name)
+	if errors.Is(err, cluster.ErrNotFound) {
+		return id.notFound()
+	}
+	s.cfg.Reconcile(id.Room)
+	return err
+}
+
+func (id ID) notFound() error { return problem.New(string(id.Kind) + "-not-found") }

@@ -1,0 +1,153 @@
+package remote
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+const (
+	minBackoff, maxBackoff = time.Second, 30 * time.Second
+	// stableTime is how long a connection has to be live to reset the backoff.
+	stableTime = 10 * time.Second
+)
+
+// Values of Status.State.
+const (
+	idle       = "idle"
+	connecting = "connecting"
+	live       = "live"
+	retrying   = "retrying"
+)
+
+// Causes that keep a task from running. Those of connections come from other packages.
+const (
+	causeKey        = "secret-key"
+	causeInvalidURL = "invalid-url" // stored by a later release
+	causeEncrypted  = "room-encrypted"
+	causeCutOff     = "cut-off"
+	causeDraining   = "draining"
+)
+
+// Status says what a source or destination does, and what is wrong with it.
+type Status struct{ State, Cause string }
+
+// task keeps one revision of a source or destination connected, between start and stop.
+type task struct {
+	s         *Service
+	record    record
+	remote    bridge.Remote
+	unusable  string       // the cause if there is no remote
+	requested atomic.Int64 // time of the last Demand, in Unix nanoseconds
+
+	// Only the supervisor uses these.
+	used    time.Time          // when supervisor.wanted last needed it
+	cancel  context.CancelFunc // nil while it is stopped
+	running sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below
+	current Status
+	since   time.Time // of current.State
+}
+
+func newTask(s *Service, r record) *task {
+	t := &task{s: s, record: r, current: Status{State: idle}}
+	if e, err := s.cfg.Key.open(r); err != nil {
+		t.unusable = causeKey
+	} else if u, _, err := e.parse(r.id.Kind); err != nil {
+		t.unusable = causeInvalidURL
+	} else {
+		t.remote = bridge.Remote{URL: u, Secret: e.Secret}
+	}
+	return t
+}
+
+func (t *task) start(ctx context.Context) {
+	if t.cancel == nil {
+		ctx, t.cancel = context.WithCancel(ctx)
+		t.running.Go(func() { t.run(ctx) })
+	}
+}
+
+// stop returns when the connection is closed.
+func (t *task) stop() {
+	if t.cancel != nil {
+		t.cancel()
+		t.running.Wait()
+		t.cancel = nil
+	}
+}
+
+func (t *task) run(ctx context.Context) {
+	connect := t.push
+	if t.record.id.Kind == Source {
+		connect = t.pull
+	}
+	for failures := 0; ; {
+		cause := connect(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if cause == "" || t.isStable() {
+			failures = 0
+		}
+		if cause == "" {
+			t.report(idle, "")
+		} else {
+			failures++
+			t.s.failures[t.record.id.Kind].Add(1)
+			t.report(retrying, cause)
+		}
+		if retry.Sleep(ctx, max(minBackoff, retry.Backoff(minBackoff, maxBackoff, failures))) != nil {
+			return
+		}
+	}
+}
+
+func (t *task) isStable() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.current.State == live && time.Since(t.since) >= stableTime
+}
+
+func (t *task) status() Status {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.current
+}
+
+// report sets the status and announces a change. A task stays retrying during its further
+// attempts, so that the cause remains visible and an outage is one event.
+func (t *task) report(state, cause string) {
+	t.mu.Lock()
+	next := Status{state, cause}
+	if next == t.current || state == connecting && t.current.State == retrying {
+		t.mu.Unlock()
+		return
+	}
+	if state != t.current.State {
+		t.since = time.Now()
+	}
+	t.current = next
+	t.mu.Unlock()
+
+	cfg, id := &t.s.cfg, t.record.id
+	if _, created := cfg.Node.Registry.Room(id.Room); !created || !cfg.Node.Owns(id.Room) {
+		return // it would follow the end of the log, or the events of the next owner
+	}
+	kind, data, write := events.SourceChanged, events.Remote{Name: id.Name, State: state, Node: cfg.Node.ID}, (*slog.Logger).Info
+	if id.Kind == Destination {
+		kind = events.DestinationChanged
+	}
+	if cause != "" {
+		data.Cause, write = &cause, (*slog.Logger).Warn
+	}
+	write(cfg.Log, string(id.Kind)+" changed", "room", id.Room, "name", id.Name, "target", t.record.Target, "state", state, "cause", cause)
+	cfg.Publish(id.Room, kind, data)
+}
