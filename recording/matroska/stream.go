@@ -9,7 +9,8 @@ import (
 
 // StreamHeader returns the start of a live stream with one track: a segment of unknown
 // size whose timestamps are in milliseconds. [AppendStreamFrame] adds the frames.
-// Besides the codecs of package frames, it accepts "L16": 16-bit big-endian PCM.
+// Besides the codecs of package frames, it accepts "L16" (16-bit big-endian PCM), "MP3",
+// and "AAC" with its AudioSpecificConfig.
 // frameDuration is the typical duration of a frame, or 0 if unknown.
 func StreamHeader(t frames.Track, frameDuration time.Duration) ([]byte, error) {
 	b := appendDocType(nil, "matroska")

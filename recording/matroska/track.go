@@ -17,8 +17,12 @@ const maxTracks = 126
 // section 4.6).
 const opusPreRoll = 80 * time.Millisecond
 
-// l16 is the codec of uncompressed audio (RFC 3551 section 4.5.11). Only streams use it.
-const l16 = "L16"
+// Codecs that only streams use.
+const (
+	l16 = "L16" // uncompressed audio (RFC 3551 section 4.5.11)
+	aac = "AAC"
+	mp3 = "MP3"
+)
 
 // codecIDs maps codecs to their IDs in the Matroska codec registry.
 var codecIDs = map[string]string{
@@ -32,6 +36,8 @@ var codecIDs = map[string]string{
 	frames.PCMA: "A_MS/ACM",
 	frames.G722: "A_MS/ACM",
 	l16:         "A_PCM/INT/BIG",
+	aac:         "A_AAC",
+	mp3:         "A_MPEG/L3",
 }
 
 // waveFormats describe the codecs that Matroska knows only by their WAVE format tags. G.722 is
@@ -80,7 +86,9 @@ func appendTrack(b []byte, number int, t frames.Track, duration time.Duration) (
 		b = appendAudio(appendOpus(b, head), t, 48000)
 	case frames.PCMU, frames.PCMA, frames.G722:
 		b = appendAudio(appendBytes(b, idCodecPrivate, waveFormat(t)), t, waveFormats[t.Codec].rate)
-	case l16:
+	case aac:
+		b = appendAudio(appendBytes(b, idCodecPrivate, t.Config), t, t.Rate)
+	case l16, mp3:
 		b = appendAudio(b, t, t.Rate)
 	case frames.H264, frames.H265, frames.AV1:
 		if len(t.Config) == 0 {

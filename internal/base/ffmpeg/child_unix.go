@@ -36,7 +36,7 @@ var hideInheritedFiles = sync.OnceFunc(func() {
 //
 // Without a parent-death signal, a running child exits because its pipes close with the
 // node, and a stopped one because an orphaned process group gets SIGHUP (POSIX, _exit).
-func configure(cmd *exec.Cmd, _ bool) {
+func configure(cmd *exec.Cmd, _ Command) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	setDeathSignal(cmd.SysProcAttr)
 	cmd.Cancel = func() error {
@@ -49,15 +49,18 @@ func configure(cmd *exec.Cmd, _ bool) {
 
 // adopt lowers the priority of a started child. The caller calls release after its exit,
 // which ends what a wrapper script has left running, and with it their hold on the pipes.
-func adopt(pid int, background bool) (release func(), err error) {
+func adopt(pid int, c Command) (release func(), err error) {
 	release = func() { _ = syscall.Kill(-pid, syscall.SIGKILL) }
 	preferForOOMKill(pid)
+	if c.Urgent {
+		return release, nil
+	}
 	nice, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0)
 	if err == nil {
 		if runtime.GOOS == "linux" {
 			nice = 20 - nice // see the notes in getpriority(2)
 		}
-		if background {
+		if c.Background {
 			nice = maxNice
 		}
 		// On Linux each thread has its own priority, and only the group covers them all.

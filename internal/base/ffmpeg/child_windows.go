@@ -17,17 +17,19 @@ func hideInheritedFiles() {}
 
 // configure lowers the child's priority, and keeps the console's Ctrl-C from it so that
 // it runs while the node drains.
-func configure(cmd *exec.Cmd, background bool) {
+func configure(cmd *exec.Cmd, c Command) {
 	class := uint32(windows.BELOW_NORMAL_PRIORITY_CLASS)
-	if background {
+	if c.Background {
 		class = windows.IDLE_PRIORITY_CLASS
+	} else if c.Urgent {
+		class = windows.NORMAL_PRIORITY_CLASS
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: class | windows.CREATE_NEW_PROCESS_GROUP}
 }
 
 // adopt puts a started child in a job object, which kills it when the node's handle is
 // closed, however the node ends. The caller calls release after the child's exit.
-func adopt(pid int, _ bool) (release func(), err error) {
+func adopt(pid int, _ Command) (release func(), err error) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
 		return func() {}, fmt.Errorf("create a job object: %w", err)

@@ -29,6 +29,8 @@ type Command struct {
 	Check bool
 	// Background gives the child the lowest priority, below that of other children.
 	Background bool
+	// Urgent leaves the child the node's own priority. It is for light work that viewers wait for.
+	Urgent bool
 }
 
 // Process is a child. Its owner must call Kill, even after Wait.
@@ -65,7 +67,7 @@ func (t *Tool) Start(ctx context.Context, c Command) (*Process, error) {
 	p := &Process{tool: t, cmd: cmd, check: c.Check, room: c.Room, cancel: cancel, done: make(chan struct{})}
 	cmd.Stderr, cmd.WaitDelay = &p.stderr, stderrDelay
 	isolate(cmd)
-	configure(cmd, c.Background)
+	configure(cmd, c)
 	pipes := pipeSet{process: p}
 	if err = pipes.open(c); err == nil {
 		started := make(chan error)
@@ -95,7 +97,7 @@ func (p *Process) run(ctx context.Context, c Command, pipes *pipeSet, started ch
 		return
 	}
 	t := p.tool
-	release, err := adopt(p.PID(), c.Background)
+	release, err := adopt(p.PID(), c)
 	if err != nil {
 		t.warnOnce.Do(func() { t.log.Warn("ffmpeg could not be restricted", "error", err) })
 	}

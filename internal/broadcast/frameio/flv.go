@@ -122,7 +122,7 @@ func (f *FLVReader) video(stamp uint32, b []byte) (Packet, error) {
 	}
 	offset := int32(uint24(b[2:])<<8) >> 8
 	p := Packet{Millis: f.unwrap(stamp) + int64(offset), Data: b[5:]}
-	nals, err := splitNALs(p.Data)
+	nals, err := SplitNALs(p.Data)
 	if err != nil {
 		return Packet{}, err
 	}

@@ -3,6 +3,7 @@ package frameio
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 )
 
@@ -28,11 +29,17 @@ func readBody(r io.Reader, size int64) ([]byte, error) {
 	return b, err
 }
 
-// splitNALs splits a frame into its length-prefixed NAL units, none of which is empty.
-func splitNALs(data []byte) (nals [][]byte, err error) {
+// maxNALs allows a frame of MaxFrameSize in slices of one packet each.
+const maxNALs = 8192
+
+// SplitNALs splits a frame into its length-prefixed NAL units, none of which is empty.
+func SplitNALs(data []byte) (nals [][]byte, err error) {
 	for len(data) > 0 {
 		if len(data) < 4 || uint64(binary.BigEndian.Uint32(data)) > uint64(len(data)-4) {
-			return nil, errors.New("truncated H264 NAL unit")
+			return nil, errors.New("truncated NAL unit")
+		}
+		if len(nals) == maxNALs {
+			return nil, fmt.Errorf("more than %d NAL units in a frame", maxNALs)
 		}
 		end := 4 + int(binary.BigEndian.Uint32(data))
 		if end > 4 {

@@ -48,7 +48,8 @@ type outputTrack struct {
 	encoder *task
 }
 
-func newOutputTrack(codec webrtc.RTPCodecCapability) outputTrack {
+func newOutputTrack(name string) outputTrack {
+	codec, _ := frameio.Capability(name)
 	return outputTrack{packets: frameio.NewSource(codec, nil), rate: int64(codec.ClockRate)}
 }
 
@@ -63,12 +64,7 @@ func openOutput(ctx context.Context, m *mixer, settings *cluster.Mix) (*output, 
 	}
 	o := &output{
 		mixer: m, name: settings.Name, release: func() {},
-		audio: newOutputTrack(webrtc.RTPCodecCapability{
-			MimeType: webrtc.MimeTypeOpus, ClockRate: sampleRate, Channels: channels, SDPFmtpLine: "minptime=10;useinbandfec=1;stereo=1;sprop-stereo=1",
-		}),
-		video: newOutputTrack(webrtc.RTPCodecCapability{
-			MimeType: webrtc.MimeTypeH264, ClockRate: videoRate, SDPFmtpLine: "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f",
-		}),
+		audio: newOutputTrack(frames.Opus), video: newOutputTrack(frames.H264),
 	}
 	encode, err := o.prepareVideo(ctx, settings.Height)
 	if err == nil {

@@ -3,10 +3,11 @@ package transcode
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 )
 
 // Limits of a ladder.
@@ -63,15 +64,9 @@ func parseStep(entry string) (Step, error) {
 	if err != nil || side < minSide || side > maxSide || side%2 != 0 {
 		return Step{}, fmt.Errorf("want the shorter side as an even number of pixels from %d to %d", minSide, maxSide)
 	}
-	rateText, unit := strings.TrimSpace(rateText), 1.0
-	if number, ok := strings.CutSuffix(rateText, "k"); ok {
-		rateText, unit = number, 1e3
-	} else if number, ok := strings.CutSuffix(rateText, "m"); ok {
-		rateText, unit = number, 1e6
-	}
-	rate, err := strconv.ParseFloat(rateText, 64)
-	if rate *= unit; err != nil || math.IsNaN(rate) || rate < minRate || rate > maxRate {
+	rate, ok := flagvalue.Bitrate(rateText, minRate, maxRate)
+	if !ok {
 		return Step{}, fmt.Errorf("want a bit rate from %dk to %dM, such as 700k or 2.5M", minRate/1000, maxRate/1_000_000)
 	}
-	return Step{Side: side, Bitrate: int(math.Round(rate))}, nil
+	return Step{Side: side, Bitrate: rate}, nil
 }

@@ -77,7 +77,7 @@ func (p *publication) reconcile(ctx context.Context, o sfu.Offer, now time.Time)
 		demand demand
 	}{{frames.H264, &p.h264, h264}, {frames.VP8, &p.vp8, demandOf(o.Demand.VP8)}} {
 		d := c.out.remember(c.demand, now)
-		want := p.service.cfg.Ladder.plan(src, d)
+		want := p.service.ladderOf(p.key.room).plan(src, d)
 		s, ok := p.checkSource(o, src, measured, d)
 		if ok && len(want.rungs) == 0 {
 			s, ok = newStatus(Idle, NotNeeded), false

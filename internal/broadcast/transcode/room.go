@@ -42,7 +42,7 @@ func (r *room) run(ctx context.Context) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		if gone, _ := follower.Gone(); gone || !r.service.cfg.Enabled(r.name) || !r.reconcile(ctx, follower.Offers()) {
+		if gone, _ := follower.Gone(); gone || !r.reconcile(ctx, follower.Offers()) {
 			return
 		}
 		select {
@@ -59,7 +59,7 @@ func (r *room) run(ctx context.Context) {
 func (r *room) reconcile(ctx context.Context, offers []sfu.Offer) bool {
 	local := make(map[string]sfu.Offer, len(offers))
 	for _, o := range offers {
-		if len(o.Path) == 0 {
+		if len(o.Path) == 0 && r.service.covers(r.name, o.Publication) {
 			local[o.Publication] = o
 		}
 	}

@@ -48,9 +48,10 @@ type Service struct {
 	changed  *workset.Set
 	counters counters
 
-	mu    sync.Mutex // guards the fields below; a leaf lock
-	rooms map[string]*room
-	holds map[key]map[*Want]struct{}
+	mu      sync.Mutex // guards the fields below; a leaf lock
+	rooms   map[string]*room
+	holds   map[key]map[*Want]struct{}
+	repairs map[string][]string // publications by room, once for each call of Repair
 }
 
 // key names a publication.
@@ -60,7 +61,7 @@ type key struct{ room, publication string }
 func New(cfg Config) *Service {
 	return &Service{
 		cfg: cfg, limits: limits{lag: time.Second, stall: 5 * time.Second, drift: 3 * time.Second, origin: origin}, changed: workset.New(),
-		rooms: make(map[string]*room), holds: make(map[key]map[*Want]struct{}),
+		rooms: make(map[string]*room), holds: make(map[key]map[*Want]struct{}), repairs: make(map[string][]string),
 	}
 }
 
@@ -98,7 +99,7 @@ func (s *Service) Run(ctx context.Context) {
 
 // follow starts a room's goroutine if it is needed and does not run yet.
 func (s *Service) follow(ctx context.Context, name string, running *sync.WaitGroup) {
-	if !s.cfg.Enabled(name) {
+	if !s.covers(name, "") {
 		return
 	}
 	info, err := s.cfg.Rooms.Info(name)
@@ -124,7 +125,7 @@ func (s *Service) follow(ctx context.Context, name string, running *sync.WaitGro
 }
 
 // Hold adds demand for the H264 rungs of a publication until release is called. It has no
-// effect while the room lacks transcode auto.
+// effect while the publication's status is Off.
 func (s *Service) Hold(room, publication string, w Want) (release func()) {
 	k := key{room, publication}
 	s.mu.Lock()
@@ -158,7 +159,7 @@ func (s *Service) held(k key) (all Want, ok bool) {
 // Status returns the state of a publication's transcoding. A publication whose publisher
 // is on another node is Idle here.
 func (s *Service) Status(room, publication string) Status {
-	if !s.cfg.Enabled(room) {
+	if !s.covers(room, publication) {
 		return newStatus(Off, "")
 	}
 	s.mu.Lock()
