@@ -162,6 +162,26 @@ export interface Invite {
   grants: string[];
 }
 
+export interface StreamKey {
+  id: string;
+  name: string;
+  identity: string;
+  creator: string;
+  created: string;
+}
+
+/** A source, which has on_demand, or a destination, which has enabled. */
+export interface Remote {
+  name: string;
+  publication: string | null;
+  target: string;
+  on_demand?: boolean;
+  enabled?: boolean;
+  state: string;
+  cause: string | null;
+  node: string | null;
+}
+
 export interface Joined {
   token: string;
   expires: string;
@@ -214,6 +234,7 @@ export interface Session extends Status {
   identity?: string;
   name?: string;
   claimed?: boolean;
+  protocol?: string;
   transport?: string;
   since: string;
   stats?: { rtt_ms?: number; loss?: number; bitrate?: number; jitter_ms?: number };

@@ -4,6 +4,7 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { InputManager, drawToggle } from './inputs.js';
+import { createItemLists } from './roomitems.js';
 import { restrict } from './widgets.js';
 import { layerLine } from '../client/layers.js';
 import { pageLink } from '../client/links.js';
@@ -35,6 +36,8 @@ export class RoomView {
   #inputs;
   /** @type {KeyedList<API.Session>} */
   #sessions;
+  /** @type {Set<string | undefined>} the proved identities that have a session */
+  #identities = new Set();
 
   /** @param {string} name @param {string} base @param {Actions} actions */
   constructor(name, base, actions) {
@@ -61,6 +64,7 @@ export class RoomView {
     onClick(child('.delete-room'), () => actions.delete());
     this.#inputs = new InputManager(this.element, base, actions);
     this.#sessions = new KeyedList(child('.sessions'), (key, item) => this.#createSessionRow(key, item), drawSession);
+    this.itemLists = createItemLists(this.element, (identity) => this.#identities.has(identity));
   }
 
   get expanded() {
@@ -122,6 +126,7 @@ export class RoomView {
     this.#inputs.draw(room, publications, sessions, mix);
     this.#inputs.restrict((grant) => this.#missing(grant));
     this.#sessions.update(sessions, (s) => s.id);
+    this.#identities = new Set(sessions.filter((s) => !s.claimed).map((s) => s.identity));
     show(find(this.element, '.none-there'), sessions.length === 0);
     for (const button of this.element.querySelectorAll('button')) {
       if (button.matches('.kick')) restrict(button, this.#missing('moderate'));
@@ -171,7 +176,8 @@ function drawSession(row, s) {
 /** @param {API.Session} s */
 function statsText(s) {
   const stats = s.stats ?? {};
-  const details = [stats.rtt_ms ? `${msText(stats.rtt_ms)} round trip` : '', `${percentText(stats.loss)} lost`];
+  const protocol = !s.protocol || s.protocol === 'webrtc' ? 'WebRTC' : s.protocol.toUpperCase();
+  const details = [protocol, stats.rtt_ms ? `${msText(stats.rtt_ms)} round trip` : '', `${percentText(stats.loss)} lost`];
   if (s.role === 'publisher') details.push(bitrateText(stats.bitrate));
   else details.push(`${msText(stats.jitter_ms)} jitter`);
   details.push(s.transport?.toUpperCase() ?? '', `since ${new Date(s.since).toLocaleTimeString()}`);

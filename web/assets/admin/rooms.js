@@ -104,7 +104,7 @@ export class RoomsView {
         if (await confirmDialog(`End ${room}?`, effect, 'End for everyone')) await run(() => api.end(room), `Ended ${room}.`);
       },
       delete: async () => {
-        const effect = 'Everyone is disconnected, and the room’s settings and invites are deleted. This cannot be undone.';
+        const effect = 'Everyone is disconnected, and the room’s settings, invites, stream keys, sources and destinations are deleted. This cannot be undone.';
         if (await confirmDialog(`Delete ${room}?`, effect, 'Delete the room')) await run(() => api.deleteRoom(room), `Deleted ${room}.`);
       },
       thumbnail: (publication) => api.thumbnail(room, publication),
@@ -148,6 +148,7 @@ export class RoomsView {
       // A mix without a status must not hide the publications.
       const [publications, sessions, mix] = await Promise.all([api.publications(name), api.sessions(name), room.mix ? api.mix(name).catch(() => null) : null]);
       view.drawBody(room, publications, sessions, mix);
+      for (const list of view.itemLists) list.refresh(api, name);
       this.#drawRecordings(name, view); // not awaited: a proxy may buffer event streams
     } catch (error) {
       if (asProblem(error).status !== 404) throw error; // 404: the room ended during the request
