@@ -53,13 +53,3 @@ func kindOf(codec webrtc.RTPCodecCapability) webrtc.RTPCodecType {
 	kind, _, _ := strings.Cut(codec.MimeType, "/")
 	return webrtc.NewRTPCodecType(kind)
 }
-
-// capability returns the preferred format of a codec of package frames.
-func capability(name string) (webrtc.RTPCodecCapability, bool) {
-	for _, codec := range pulledCodecs() {
-		if strings.HasSuffix(codec.MimeType, "/"+name) {
-			return codec, true
-		}
-	}
-	return webrtc.RTPCodecCapability{}, false
-}

@@ -26,6 +26,7 @@ const frameInterval = 20 * time.Millisecond
 
 var (
 	opus = &bridge.Format{Codec: frames.Opus, Rate: 48000, Channels: 2}
+	pcmu = &bridge.Format{Codec: frames.PCMU, Rate: 8000, Channels: 1}
 	h264 = &bridge.Format{Video: true, Codec: frames.H264}
 	vp8  = &bridge.Format{Video: true, Codec: frames.VP8}
 )
@@ -124,7 +125,7 @@ func TestLoopback(t *testing.T) {
 }
 
 func TestTracksShareAClock(t *testing.T) {
-	for audio, video := range map[*bridge.Format]*bridge.Format{opus: h264} {
+	for audio, video := range map[*bridge.Format]*bridge.Format{opus: h264, pcmu: vp8} {
 		sim.Run(t, func(t *testing.T) {
 			s := newServer(t)
 			s.publish(t, audio, video)
@@ -174,9 +175,9 @@ func TestCodecChange(t *testing.T) {
 			t.Error("Write accepted another codec")
 		}
 		w.Close()
-		s.publish(t, opus, vp8)
-		if got := read(t, r, 200); len(got[frames.Opus]) == 0 || len(got[frames.VP8]) == 0 {
-			t.Errorf("got %d of Opus and %d of VP8, want both", len(got[frames.Opus]), len(got[frames.VP8]))
+		s.publish(t, pcmu, vp8)
+		if got := read(t, r, 200); len(got[frames.PCMU]) == 0 || len(got[frames.VP8]) == 0 {
+			t.Errorf("got %d of PCMU and %d of VP8, want both", len(got[frames.PCMU]), len(got[frames.VP8]))
 		}
 	})
 }

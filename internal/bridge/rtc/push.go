@@ -28,7 +28,7 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 		if format == nil {
 			continue
 		}
-		codec, ok := capability(format.Codec)
+		codec, ok := frameio.Capability(format.Codec)
 		if !ok {
 			return nil, fmt.Errorf("WHIP cannot carry %s", format.Codec)
 		}
