@@ -1198,6 +1198,143 @@ paths:
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *publicationsResponses }
     options: *options
+  /v1/rooms/{room}/sources:
+    parameters: [{ $ref: "#/components/parameters/room" }]
+    get:
+      tags: [rooms]
+      summary: List sources
+      description: Requires `admin` and a created room.
+      parameters: *page
+      responses: &sourcesResponses
+        "200":
+          description: One page, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, next]
+                properties:
+                  items: { type: array, items: { $ref: "#/components/schemas/remote" } }
+                  next: { $ref: "#/components/schemas/next" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *sourcesResponses }
+    options: *options
+  /v1/rooms/{room}/sources/{publication}:
+    parameters:
+      - { $ref: "#/components/parameters/room" }
+      - { $ref: "#/components/parameters/publication" }
+    get:
+      tags: [rooms]
+      summary: Show a source
+      description: Requires `admin`. The URL and the secret are never shown.
+      responses: &sourceResponses
+        "200":
+          description: The source.
+          content: &sourceContent
+            application/json:
+              schema: { $ref: "#/components/schemas/remote" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, responses: *sourceResponses }
+    put:
+      tags: [rooms]
+      summary: Add or replace a source
+      description: |
+        Requires `admin` and a created room (docs/sources.md). Replaces all fields, and reconnects if one has changed. It does not wait for the
+        connection. The errors are 422 `invalid-url` and `address-not-allowed`, and 409 `room-encrypted` and `too-many-sources`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [url]
+              properties:
+                url: { type: string, maxLength: 2048, description: "`rtsp` or `rtsps`; `http` or `https` for WHEP." }
+                secret: { type: string, maxLength: 4096, description: "The password of the URL's user, or the bearer token of WHEP." }
+                on_demand: { type: boolean, default: false, description: Connect only while the publication is used. The room then acts as with `wait`. }
+            example: { url: "rtsp://127.0.0.1:8554/stream" }
+      responses:
+        "200": { description: The source was replaced., content: *sourceContent }
+        "201": { description: The source was added., content: *sourceContent }
+        default: { $ref: "#/components/responses/problem" }
+    delete:
+      tags: [rooms]
+      summary: Delete a source
+      description: Requires `admin`. Also closes its connection.
+      responses:
+        "204": { description: The source was deleted. }
+        default: { $ref: "#/components/responses/problem" }
+    options: *options
+  /v1/rooms/{room}/destinations:
+    parameters: [{ $ref: "#/components/parameters/room" }]
+    get:
+      tags: [rooms]
+      summary: List destinations
+      description: Requires `admin` and a created room.
+      parameters: *page
+      responses: &destinationsResponses
+        "200":
+          description: One page, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, next]
+                properties:
+                  items: { type: array, items: { $ref: "#/components/schemas/remote" } }
+                  next: { $ref: "#/components/schemas/next" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *destinationsResponses }
+    options: *options
+  /v1/rooms/{room}/destinations/{name}:
+    parameters:
+      - { $ref: "#/components/parameters/room" }
+      - { name: name, in: path, required: true, schema: { $ref: "#/components/schemas/name" }, description: A name for the destination. }
+    get:
+      tags: [rooms]
+      summary: Show a destination
+      description: Requires `admin`. The URL and the secret are never shown.
+      responses: &destinationResponses
+        "200":
+          description: The destination.
+          content: &destinationContent
+            application/json:
+              schema: { $ref: "#/components/schemas/remote" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, responses: *destinationResponses }
+    put:
+      tags: [rooms]
+      summary: Add or replace a destination
+      description: |
+        Requires `admin` and a created room (docs/destinations.md). Replaces all fields, and reconnects if one has changed. It does not wait for the
+        connection. The errors are 422 `invalid-url` and `address-not-allowed`, and 409 `room-encrypted` and `too-many-destinations`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [url]
+              properties:
+                url: { type: string, maxLength: 2048, description: "`rtmp`, `rtmps` or `srt`; `http` or `https` for WHIP." }
+                secret: { type: string, maxLength: 4096, description: "The stream key, the passphrase of SRT, or the bearer token of WHIP." }
+                publication: { type: [string, "null"], description: "What to send. Default: the program." }
+                enabled: { type: boolean, default: true, description: Whether to send. }
+            example: { url: "rtmp://127.0.0.1:1936/live" }
+      responses:
+        "200": { description: The destination was replaced., content: *destinationContent }
+        "201": { description: The destination was added., content: *destinationContent }
+        default: { $ref: "#/components/responses/problem" }
+    delete:
+      tags: [rooms]
+      summary: Delete a destination
+      description: Requires `admin`. Also closes its connection.
+      responses:
+        "204": { description: The destination was deleted. }
+        default: { $ref: "#/components/responses/problem" }
+    options: *options
   /v1/rooms/{room}/events:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
@@ -2811,10 +2948,24 @@ components:
         type:
           type: string
           description: Types may be added; ignore unknown ones.
-          enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, quality.changed, direct.changed, mode.changed, path.changed, room.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
+          enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, quality.changed, direct.changed, mode.changed, path.changed, room.changed, source.changed, destination.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
         data:
           type: object
           description: Depends on `type`; see docs/events.md.
+    remote:
+      type: object
+      description: A source or a destination.
+      required: [name, publication, target, sealed, state, cause, node]
+      properties:
+        name: { $ref: "#/components/schemas/name" }
+        publication: { type: [string, "null"], description: What a source publishes or a destination sends; null for the program. }
+        target: { type: string, description: "The scheme, host and port of the URL." }
+        on_demand: { type: boolean, description: Only for a source. }
+        enabled: { type: boolean, description: Only for a destination. }
+        sealed: { type: boolean, description: The URL and the secret are stored encrypted with `--secret-key-file`. }
+        state: { type: string, enum: [idle, connecting, live, retrying] }
+        cause: { type: [string, "null"], description: What is wrong; see docs/sources.md and docs/destinations.md. }
+        node: { type: [string, "null"], description: "The room's owner, which makes the connection." }
     messageDraft:
       type: object
       additionalProperties: false

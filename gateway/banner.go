@@ -27,6 +27,16 @@ func (g *Gateway) Announce(w io.Writer) error {
 	if source := g.cfg.hlsjsSource(); source != hlsjs.Embedded {
 		library = "HLS      " + hlsjs.Describe(source) + "\n"
 	}
+	others := ""
+	if g.rtmpURL != "" {
+		others += "RTMP     " + g.rtmpURL + "/demo/" + token + "  (OBS: Service Custom, Server " + g.rtmpURL + "/demo, Stream Key " + token + ")\n"
+	}
+	if g.srtURL != "" {
+		others += "SRT      " + g.srtURL + "?streamid=publish:demo:" + token + "\n"
+	}
+	if g.rtspURL != "" {
+		others += "RTSP     " + g.rtspURL + "/demo  (plays a room that has rtsp set)\n"
+	}
 	_, err := fmt.Fprintf(w, `%-8s %s  (WHIP, WHEP, control API, pages)
 media    %s  (UDP and TCP)
 TURN     %s
@@ -35,7 +45,7 @@ publish  %s/whip/demo  (page %[6]s/publish/demo)
 play     %[6]s/whep/demo  (page %[6]s/play/demo)
 OBS      Settings, Stream: Service WHIP, Server %[6]s/whip/demo, Bearer Token %[7]s
 ffmpeg   %[8]s
-doctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
-%[9]s%[10]s`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, library, firefox)
+%[11]sdoctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
+%[9]s%[10]s`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, library, firefox, others)
 	return err
 }

@@ -60,7 +60,7 @@ func (c *Config) Check() error {
 	}
 	_, ladderErr := transcode.ParseLadder(c.TranscodeLadder)
 	errs = append(errs, c.checkRecording(), checkWorkers(c), settingError("transcode-ladder", ladderErr), checkRegions(c))
-	errs = append(errs, checkAnalytics(c), checkRollups(c), checkKafka(c), checkParquet(c))
+	errs = append(errs, checkAnalytics(c), checkRollups(c), checkKafka(c), checkParquet(c), checkIngest(c))
 	if c.RelayFanout < 1 {
 		errs = append(errs, errors.New("relay-fanout: must be at least 1"))
 	}
@@ -70,8 +70,9 @@ func (c *Config) Check() error {
 	if c.HLSMaxRooms < 0 {
 		errs = append(errs, errors.New("hls-max-rooms: must not be negative"))
 	}
+	_, allowErr := c.dialAllow()
 	_, hlsjsErr := hlsjs.PolicySource(c.HLSJSURL)
-	errs = append(errs, settingError("hlsjs-url", hlsjsErr))
+	errs = append(errs, allowErr, settingError("hlsjs-url", hlsjsErr))
 	identity := c.identity()
 	return errors.Join(append(errs, c.checkAuth(), c.checkAccess(), c.checkCluster(), c.checkTURN(), identity.Check())...)
 }

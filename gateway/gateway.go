@@ -12,6 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/listener"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
+	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
@@ -76,11 +78,13 @@ type Gateway struct {
 	encoder       *encoder.Local
 	transcodePool *workers.Pool
 	transcoder    *transcode.Service
+	ingest        *ingest.Service
+	remotes       *remote.Service
 	features      features
 	api           *api.Server
 
-	recordingSpace recordingSpace
-	rtspURL        string // "" without --rtsp
+	recordingSpace           recordingSpace
+	rtmpURL, srtURL, rtspURL string // like url; "" without the listener
 
 	startupFiles fileWatcher // the reloadable files as New found them
 	reloader     *reloader   // nil without ReloadOn

@@ -58,7 +58,7 @@ func openTranscode(g *Gateway) (feature, error) {
 func openHLS(g *Gateway) (feature, error) {
 	service := hls.New(hls.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
-		IsPublic:  g.access.Playlists.IsPublic,
+		IsPublic: g.access.Playlists.IsPublic, Demand: g.demand,
 		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Log: g.log,
 	})
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url}

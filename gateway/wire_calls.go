@@ -91,7 +91,7 @@ func openModeration(g *Gateway) (feature, error) {
 // openDirect creates the planner of direct calls.
 func openDirect(g *Gateway) (feature, error) {
 	calls := direct.New(direct.Config{
-		Settings: g.node.Registry.Room, Owns: g.node.Owns, Publisher: g.access.Sessions.Participant,
+		Settings: g.node.Registry.Room, Owns: g.node.Owns, Publisher: g.access.Sessions.Participant, IsPushed: g.remotes.IsPushed,
 		Load: func() float64 { return g.admission.Load().CPU }, Hub: g.roomLog.Hub, Rooms: g.sfu, Log: g.log,
 	})
 	return feature{

@@ -3,13 +3,9 @@ package gateway
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/url"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/ports"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/internal/bridge/rtspout"
 )
 
@@ -23,17 +19,10 @@ func openRTSP(g *Gateway) (feature, error) {
 	if err != nil {
 		return feature{}, fmt.Errorf("rtsp: %w", err)
 	}
-	if public, err := url.Parse(g.url); err == nil {
-		_, port, _ := net.SplitHostPort(l.Addr().String())
-		g.rtspURL = "rtsp://" + net.JoinHostPort(public.Hostname(), port)
-	}
-	stages := &admit.Stages{Node: g.node, Placer: g.placer, Gate: g.gate(), ProblemOf: api.ProblemOf}
-	server := &rtspout.Server{Stages: stages, Rooms: g.sfu, Sessions: g.media.Sessions}
+	g.rtspURL = g.streamURL("rtsp", l.Addr())
+	server := &rtspout.Server{Stages: g.stages(), Rooms: g.sfu, Sessions: g.media.Sessions}
 	return feature{
-		run: func(ctx context.Context) {
-			stages.Analytics, stages.Refuse = g.collector, g.api.Refuse // both are created later
-			server.Serve(ctx, l)
-		},
+		run:   func(ctx context.Context) { server.Serve(ctx, l) },
 		close: func() { _ = l.Close() },
 		apply: server.Apply,
 	}, nil

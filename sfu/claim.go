@@ -154,6 +154,14 @@ func (rs *Rooms) Publish(roomName, name string, cfg ClaimConfig) (*Claim, error)
 	return c, nil
 }
 
+// ExpectVideo sets ClaimConfig.Video, for a protocol that does not announce its tracks. Call it
+// before Start.
+func (c *Claim) ExpectVideo() {
+	c.room.mu.Lock()
+	defer c.room.mu.Unlock()
+	c.cfg.Video = true
+}
+
 // Start makes the claim the publication's publisher. Call it once DTLS is connected.
 // The previous claim is notified through ClaimConfig.Ended. The takeover is delayed by
 // a few seconds if it closely follows another one, and until the first keyframe if the

@@ -11,7 +11,7 @@ func TestComplete(t *testing.T) {
 	for line, want := range map[string]string{
 		"con":                           "words config conformance",
 		"rooms invite ":                 "words create list revoke",
-		"rooms --url list s":            "words show sessions",
+		"rooms --url list s":            "words show sessions sources",
 		"rooms ls --li":                 "words --limit",
 		"rooms ls --js":                 "words --json",
 		"--log-l":                       "words --log-level",

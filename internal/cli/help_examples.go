@@ -49,6 +49,12 @@ var examples = map[string][]string{
 		"sluice rooms update studio --locked --no-public",
 		"sluice rooms update studio --reset password,max-viewers",
 	},
+	"sluice rooms sources set": {
+		"sluice rooms sources set yard main rtsp://admin@192.168.1.20/stream1 \\\n  --secret-file camera.txt --on-demand",
+	},
+	"sluice rooms destinations set": {
+		"sluice rooms destinations set studio twitch rtmp://live.twitch.tv/app \\\n  --secret-file twitch.txt",
+	},
 	"sluice rooms invite create": {
 		"sluice rooms invite create studio --name Press --grants subscribe --ttl 2d",
 	},

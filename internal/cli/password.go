@@ -17,10 +17,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
-// readPassword returns the only line of a file, or of stdin if path is "-". Quotes, #
-// and all but trailing spaces are part of the password. It is composed (Unicode NFC), as
-// most keyboards type it, for nodes of older releases. Errors never quote it.
-func readPassword(ctx context.Context, path string, stderr io.Writer) (string, error) {
+// readSecret returns the text of a file, or of stdin if path is "-", without trailing spaces.
+func readSecret(ctx context.Context, path string, stderr io.Writer) (string, error) {
 	var data []byte
 	var err error
 	switch {
@@ -37,7 +35,14 @@ func readPassword(ctx context.Context, path string, stderr io.Writer) (string, e
 		return "", err
 	}
 	content, err := text.Normalize(data)
-	switch password := strings.TrimRight(content, " \t\n"); {
+	return strings.TrimRight(content, " \t\n"), err
+}
+
+// readPassword returns the only line of a file, or of stdin if path is "-". Quotes, #
+// and all but trailing spaces are part of the password. It is composed (Unicode NFC), as
+// most keyboards type it, for nodes of older releases. Errors never quote it.
+func readPassword(ctx context.Context, path string, stderr io.Writer) (string, error) {
+	switch password, err := readSecret(ctx, path, stderr); {
 	case err != nil:
 		return "", err
 	case password == "":

@@ -42,6 +42,7 @@ type roomsCmd struct {
 		Session string `arg:"" help:"ID from sluice rooms sessions."`
 	} `cmd:"" help:"End a session, and revoke its token in the room. A static token stays valid. Requires the moderate grant."`
 	moderateCmds `embed:""`
+	remoteCmds   `embed:""`
 	Invite       struct {
 		Create inviteCreateCmd `cmd:"" help:"Create an invite and print its links. They are not shown again."`
 		List   struct {
@@ -82,6 +83,9 @@ type inviteCreateCmd struct {
 // run runs the subcommand that kong calls name.
 func (c *roomsCmd) run(ctx context.Context, name string, stdout, stderr io.Writer) error {
 	name, _, _ = strings.Cut(name, " <")
+	if group, command, _ := strings.Cut(name, " "); group == "sources" || group == "destinations" {
+		return c.remotes(ctx, group, command, stdout, stderr)
+	}
 	switch name {
 	case "list":
 		return listItems[roomView](ctx, c, "/v1/rooms", url.Values{}, c.List.pageFlags, stdout, stderr)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -24,6 +26,7 @@ type Recordings struct {
 	Locate  *api.Locator
 	Service *record.Service
 	Signer  *access.FileKeys
+	Sources *remote.Service
 	Log     *slog.Logger
 }
 
@@ -168,6 +171,7 @@ func (h *Recordings) start(w http.ResponseWriter, r *api.Request) error {
 			return h.composeProblem(err)
 		}
 	}
+	h.Sources.Demand(r.Context(), r.Room(), cmp.Or(body.Publication, remote.Everything))
 	m, err := h.Service.Requests.Start(r.Context(), recording.Options{Room: r.Room(), Publication: body.Publication, Layers: body.Layers, Compose: body.Compose})
 	if errors.Is(err, recording.ErrNotLive) {
 		return problem.Newf("not-live", `Start the recording while the room has a publisher, or give the room "record":"auto".`)

@@ -83,6 +83,14 @@ type Viewers interface {
 	Target(id string) (publication string, query url.Values, ok bool)
 }
 
+// Encoders is the Reconnector of publishers that use another protocol than WHIP.
+type Encoders interface {
+	Reconnector
+	// Forwarded returns, for each encoder that is connected to this node but has its session on
+	// another, the function that disconnects it.
+	Forwarded() []func()
+}
+
 // TURN is the node's TURN server.
 type TURN interface {
 	// Drain sets whether new allocations are refused.
@@ -112,6 +120,8 @@ type Config struct {
 	UseNodeURL bool
 
 	Log *slog.Logger
+
+	encoders Encoders // may be nil
 }
 
 // Drainer starts and cancels drains. It is safe for concurrent use.
@@ -129,6 +139,9 @@ func New(cfg Config, s Settings) *Drainer {
 	d.SetSettings(s)
 	return d
 }
+
+// SetEncoders adds the publishers of other protocols. Call it before the first drain.
+func (d *Drainer) SetEncoders(e Encoders) { d.cfg.encoders = e }
 
 // Settings returns the current settings.
 func (d *Drainer) Settings() Settings { return *d.settings.Load() }

@@ -130,6 +130,7 @@ func (r *run) step(now time.Time, allMoved bool) (ended bool) {
 		r.Log.Warn("node stops without draining: all other nodes are stopping too", "sessions", left)
 	case !now.Before(r.deadline):
 		closeAll(r.Sessions.List())
+		r.closeForwarded()
 		r.status.Store(&Status{Phase: Done, Rooms: len(r.Owner.Rooms())})
 		r.Log.Warn("node not drained in time", "sessions", left)
 	default:

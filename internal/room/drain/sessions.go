@@ -29,7 +29,11 @@ func (r *run) moveSessions(now time.Time, allMoved bool) int {
 	closing := r.deadline.Sub(now) <= min(closingPeriod, r.request.Deadline/3)
 	notifyQuota := 1 + int(float64(len(sessions)+len(r.notified))*float64(checkInterval)/float64(min(reconnectPeriod, r.request.Deadline/3)))
 	closeQuota := 1 + len(sessions)/20
-	status := Status{Phase: Leaving, Sessions: len(sessions)}
+	forwarded := len(r.forwarded())
+	if closing || r.request.Kick {
+		r.closeForwarded()
+	}
+	status := Status{Phase: Leaving, Sessions: len(sessions) + forwarded, PlainPublishers: forwarded}
 	for _, s := range sessions {
 		info := s.Info()
 		owner, moved := r.Node.RemoteOwner(info.Labels.Room)
@@ -58,7 +62,7 @@ func (r *run) moveSessions(now time.Time, allMoved bool) int {
 	}
 	status.Rooms = len(r.Owner.Rooms())
 	r.status.Store(&status)
-	return len(sessions)
+	return status.Sessions
 }
 
 // requestReconnect asks a session's client to reconnect to the room's owner or, if it is
@@ -75,6 +79,9 @@ func (r *run) requestReconnect(s *session.Session, info session.Info, owner stri
 	to, endpoint := base+"/whep/"+info.Labels.Room, Reconnector(r.WHEP)
 	if info.Role == session.RolePublisher {
 		to, endpoint = base+"/whip/"+info.Labels.Room, r.WHIP
+		if info.Labels.Protocol != "" && r.encoders != nil {
+			endpoint = r.encoders
+		}
 	}
 	publication, query, isViewer := r.WHEP.Target(s.ID())
 	if !isViewer {
@@ -114,13 +121,28 @@ func (r *run) closeLastEncoders(now time.Time, left int) {
 		last, tried := r.notified[info.ID]
 		return info.Role != session.RolePublisher || !tried || !last.IsZero()
 	})
+	count := len(encoders) + len(r.forwarded())
 	switch {
-	case !r.onlyEncoders.heldFor(encoderGrace, len(encoders) >= left, now):
+	case !r.onlyEncoders.heldFor(encoderGrace, count >= left, now):
 	case !r.settings().WaitForEncoders:
 		closeAll(encoders)
-	case len(encoders) > 0 && !r.loggedWait:
+		r.closeForwarded()
+	case count > 0 && !r.loggedWait:
 		r.loggedWait = true
-		r.Log.Info("node waits for encoders to end", "encoders", len(encoders), "deadline_ms", r.deadline.Sub(now).Milliseconds())
+		r.Log.Info("node waits for encoders to end", "encoders", count, "deadline_ms", r.deadline.Sub(now).Milliseconds())
+	}
+}
+
+func (r *run) forwarded() []func() {
+	if r.encoders == nil {
+		return nil
+	}
+	return r.encoders.Forwarded()
+}
+
+func (r *run) closeForwarded() {
+	for _, disconnect := range r.forwarded() {
+		disconnect()
 	}
 }
 

@@ -40,6 +40,7 @@ type OwnerConfig struct {
 	Sessions   *session.Table
 	RoomLog    *roomlog.Log
 	Recordings *recording.Archive
+	IsPulling  func(room string) bool // reports whether a source of the room runs here
 	Log        *slog.Logger
 }
 
@@ -54,6 +55,7 @@ type Owner struct {
 	sessions   *session.Table
 	roomLog    *roomlog.Log
 	recordings *recording.Archive
+	isPulling  func(room string) bool
 	log        *slog.Logger
 
 	owned   *ownedRooms
@@ -72,7 +74,7 @@ type Owner struct {
 func NewOwner(cfg OwnerConfig) *Owner {
 	o := &Owner{
 		node: cfg.Node, rpc: cfg.RPC, placer: cfg.Placer, edges: cfg.Edges, sfu: cfg.SFU, sessions: cfg.Sessions,
-		roomLog: cfg.RoomLog, recordings: cfg.Recordings, log: cfg.Log,
+		roomLog: cfg.RoomLog, recordings: cfg.Recordings, isPulling: cfg.IsPulling, log: cfg.Log,
 		owned: newOwnedRooms(), changed: workset.New(), incarnations: map[string]uint64{}, moving: map[string]chan struct{}{},
 	}
 	noderpc.Handle(cfg.RPC, pathAdopt, func(ctx context.Context, r adoptRequest) (err error) {
@@ -269,9 +271,9 @@ func (o *Owner) releaseIdle(ctx context.Context, now time.Time) {
 	}
 }
 
-// isActive reports whether a room has sessions, event subscribers, edges or recordings.
+// isActive reports whether a room has sessions, event subscribers, edges, recordings or running sources.
 func (o *Owner) isActive(name string) bool {
 	info, err := o.sfu.Info(name)
 	return err == nil && (info.Live || info.Viewers > 0 || len(info.Publications) > 0) ||
-		o.roomLog.Hub.Occupied(name) || o.edges.feedsOthers(name) || len(o.recordings.Running(name)) > 0
+		o.roomLog.Hub.Occupied(name) || o.edges.feedsOthers(name) || len(o.recordings.Running(name)) > 0 || o.isPulling(name)
 }

@@ -12,6 +12,19 @@ import (
 // requiredToken maps each route to the token that it needs. A missing route fails the
 // test, so a new route cannot be left unguarded by accident.
 var requiredToken = map[string]string{
+	"GET /v1/rooms/:room/sources":                 "admin-key-1",
+	"HEAD /v1/rooms/:room/sources":                "admin-key-1",
+	"GET /v1/rooms/:room/sources/:publication":    "admin-key-1",
+	"HEAD /v1/rooms/:room/sources/:publication":   "admin-key-1",
+	"PUT /v1/rooms/:room/sources/:publication":    "admin-key-1",
+	"DELETE /v1/rooms/:room/sources/:publication": "admin-key-1",
+	"GET /v1/rooms/:room/destinations":            "admin-key-1",
+	"HEAD /v1/rooms/:room/destinations":           "admin-key-1",
+	"GET /v1/rooms/:room/destinations/:name":      "admin-key-1",
+	"HEAD /v1/rooms/:room/destinations/:name":     "admin-key-1",
+	"PUT /v1/rooms/:room/destinations/:name":      "admin-key-1",
+	"DELETE /v1/rooms/:room/destinations/:name":   "admin-key-1",
+
 	// These need an identity, which static keys lack: see TestAccessMatrix and TestCallPermissions.
 	"GET /v1/me/events":            "",
 	"HEAD /v1/me/events":           "",

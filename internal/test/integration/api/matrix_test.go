@@ -98,6 +98,15 @@ var accessMatrix = map[string]string{
 	"POST /v1/rooms/:room/recordings":                         forRecorders,
 	"POST /v1/revocations":                                    forAdmins,
 
+	"GET /v1/rooms/:room/sources":                 forAdmins,
+	"GET /v1/rooms/:room/sources/:publication":    forAdmins,
+	"PUT /v1/rooms/:room/sources/:publication":    forAdmins,
+	"DELETE /v1/rooms/:room/sources/:publication": forAdmins,
+	"GET /v1/rooms/:room/destinations":            forAdmins,
+	"GET /v1/rooms/:room/destinations/:name":      forAdmins,
+	"PUT /v1/rooms/:room/destinations/:name":      forAdmins,
+	"DELETE /v1/rooms/:room/destinations/:name":   forAdmins,
+
 	// These hide the items of other rooms: see TestUndoRevocationPermissions and
 	// TestRecordingAPI.
 	"GET /v1/analytics/summary":                      forAdmins + " other-room",

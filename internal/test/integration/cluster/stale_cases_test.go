@@ -83,6 +83,10 @@ func staleCases() []staleCase {
 		accept     = leaderGets("POST /v1/calls/$id/accept", "").by("bob")
 		isMuted    = followerGets("GET "+room+"/publications/main", "", 200).showing(`"video":true`)
 		record     = leaderGets("POST "+room+"/recordings", "{}")
+
+		// Without viewers and publishers, these do not connect.
+		source      = leaderGets("PUT "+room+"/sources/a", `{"url":"rtsp://127.0.0.1/a","on_demand":true}`)
+		destination = leaderGets("PUT "+room+"/destinations/a", `{"url":"rtmp://127.0.0.1/a"}`)
 	)
 	cases := []staleCase{
 		{route: "POST /v1/rooms", name: "deleted", before: steps{create}, missed: steps{remove}, send: followerGets("POST /v1/rooms", `{"name":"$room"}`, 201), then: steps{get}},
@@ -162,6 +166,23 @@ func staleCases() []staleCase {
 		{
 			route: "DELETE /v1/revocations/:id", missed: steps{revoke}, send: followerGets("DELETE /v1/revocations/$id", "", 204),
 			then: steps{leaderGets("GET /v1/revocations", "").without(`"$id"`)},
+		},
+
+		{route: "PUT /v1/rooms/:room/sources/:publication", missed: steps{create}, send: followerGets(source.request, source.body, 201), then: steps{leaderGets("GET "+room+"/sources/a", "")}},
+		{route: "PUT /v1/rooms/:room/sources/:publication", name: "deleted", before: steps{create, source}, missed: steps{leaderGets("DELETE "+room+"/sources/a", "")}, send: followerGets(source.request, source.body, 201)},
+		{route: "PUT /v1/rooms/:room/sources/:publication", name: "encrypted", before: steps{create}, missed: steps{patch(`{"e2ee":true}`)}, send: followerGets(source.request, source.body, 409)},
+		{route: "PATCH /v1/rooms/:room", name: "new source", before: steps{create}, missed: steps{source}, send: followerGets("PATCH "+room, `{"e2ee":true}`, 409)},
+		{
+			route: "DELETE /v1/rooms/:room/sources/:publication", missed: steps{create, source},
+			send: followerGets("DELETE "+room+"/sources/a", "", 204), then: steps{leaderGets("GET "+room+"/sources/a", "").giving(404)},
+		},
+		{route: "PUT /v1/rooms/:room/destinations/:name", missed: steps{create}, send: followerGets(destination.request, destination.body, 201), then: steps{leaderGets("GET "+room+"/destinations/a", "")}},
+		{route: "PUT /v1/rooms/:room/destinations/:name", name: "deleted", before: steps{create, destination}, missed: steps{leaderGets("DELETE "+room+"/destinations/a", "")}, send: followerGets(destination.request, destination.body, 201)},
+		{route: "PUT /v1/rooms/:room/destinations/:name", name: "encrypted", before: steps{create}, missed: steps{patch(`{"e2ee":true}`)}, send: followerGets(destination.request, destination.body, 409)},
+		{route: "PATCH /v1/rooms/:room", name: "new destination", before: steps{create}, missed: steps{destination}, send: followerGets("PATCH "+room, `{"e2ee":true}`, 409)},
+		{
+			route: "DELETE /v1/rooms/:room/destinations/:name", missed: steps{create, destination},
+			send: followerGets("DELETE "+room+"/destinations/a", "", 204), then: steps{leaderGets("GET "+room+"/destinations/a", "").giving(404)},
 		},
 
 		// A join stores at most a signing key, and continues without a quorum.

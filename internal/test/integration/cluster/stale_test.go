@@ -31,7 +31,7 @@ type laggingCluster struct {
 
 func startLaggingCluster(t *testing.T) *laggingCluster {
 	t.Helper()
-	c := &laggingCluster{nodes: fixture.StartNodes(t, 2, fixture.WithKeys(t), fixture.WithRecording), gates: make(chan chan struct{})}
+	c := &laggingCluster{nodes: fixture.StartNodes(t, 2, fixture.WithKeys(t), fixture.WithRecording, fixture.WithDialLoopback), gates: make(chan chan struct{})}
 	c.nodes[onFollower].OnRegistryChange(func(change registry.Change) {
 		if change.Kind == registry.RoomCreated && strings.HasPrefix(change.Room.Name, "hold-") {
 			gate := make(chan struct{})

@@ -1,0 +1,112 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway/ports"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/admit"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
+	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
+	"github.com/sluicemedia/sluice/internal/bridge/srt"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// openIngest creates the publisher of other protocols. A node without their listeners needs it
+// too, for the streams that other nodes forward.
+func openIngest(g *Gateway) (feature, error) {
+	bitrate, err := g.cfg.audioBitrate()
+	if err != nil {
+		return feature{}, err
+	}
+	g.ingest = ingest.New(ingest.Config{
+		Stages: g.stages(), RPC: g.rpc, Rooms: g.sfu, Sessions: g.media.Sessions, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
+		AudioBitrate: bitrate, RepairBFrames: g.cfg.RepairBFrames, Log: g.log,
+	})
+	g.drainer.SetEncoders(g.ingest)
+	return feature{close: g.ingest.Close, collect: g.ingest.Collect}, nil
+}
+
+// openRTMP opens the port for RTMP and RTMPS.
+func openRTMP(g *Gateway) (feature, error) {
+	address := g.cfg.rtmpAddress(g.http.Addr())
+	if address == "" {
+		return feature{}, nil
+	}
+	plain, err := g.http.Ports.Listen(ports.RTMP, address)
+	if err != nil && g.cfg.RTMP == autoRTMP {
+		g.log.Info("no RTMP: its port is not free; choose another with --rtmp", "addr", address)
+		return feature{}, nil //nolint:nilerr // a node that started before RTMP existed must still start
+	} else if err != nil {
+		return feature{}, settingError("rtmp", err)
+	}
+	listeners, scheme := []net.Listener{plain}, "rtmp"
+	if g.cfg.hasTLS() {
+		secure, err := g.http.Ports.Listen(ports.RTMPS, plain.Addr().String())
+		if err != nil {
+			_ = plain.Close()
+			return feature{}, settingError("rtmp", err)
+		}
+		listeners, scheme = append(listeners, secure), "rtmps"
+	}
+	g.rtmpURL = g.streamURL(scheme, plain.Addr())
+	if g.cfg.RTMP == autoRTMP { // --url may name a proxy, which does not lead to this port
+		g.rtmpURL = "rtmp://" + plain.Addr().String()
+	}
+	return feature{
+		run: func(ctx context.Context) {
+			for _, l := range listeners {
+				g.workers.Go(func() { rtmp.Serve(ctx, l, func(e bridge.Encoder) { g.ingest.Serve(ctx, e) }, g.log) })
+			}
+		},
+		close: func() {
+			for _, l := range listeners {
+				_ = l.Close()
+			}
+		},
+	}, nil
+}
+
+// openSRT opens the port for SRT.
+func openSRT(g *Gateway) (feature, error) {
+	passphrase, err := g.cfg.srtPassphrase()
+	if err != nil || !isSet(g.cfg.SRT) {
+		return feature{}, err
+	}
+	l, err := srt.Listen(srt.Config{
+		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: cmp.Or(g.cfg.SRTLatency, 120*time.Millisecond), Passphrase: passphrase, Log: g.log,
+	})
+	if err != nil {
+		return feature{}, settingError("srt", err)
+	}
+	g.srtURL = g.streamURL("srt", l.Addr())
+	return feature{
+		run:   func(ctx context.Context) { l.Serve(func(e bridge.Encoder) { g.ingest.Serve(ctx, e) }) },
+		close: func() { _ = l.Close() },
+	}, nil
+}
+
+// stages returns the checks for the clients of other protocols.
+func (g *Gateway) stages() *admit.Stages {
+	return &admit.Stages{
+		Node: g.node, Placer: g.placer, Gate: g.gate(), Analytics: g.collector, ProblemOf: api.ProblemOf,
+		Refuse: func(protocol string, role session.Role, room string, from netip.Addr, err error) (int, string) {
+			return g.api.Refuse(protocol, role, room, from, err) // g.api is created after the features
+		},
+	}
+}
+
+// streamURL returns the base URL of a listener, with the host of the service's URL.
+func (g *Gateway) streamURL(scheme string, listener net.Addr) string {
+	host, port, _ := net.SplitHostPort(listener.String())
+	if public, err := url.Parse(g.url); err == nil {
+		host = public.Hostname()
+	}
+	return scheme + "://" + net.JoinHostPort(host, port)
+}

@@ -1,0 +1,125 @@
+package control
+
+import (
+	"net/http"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/bridge/remote"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+)
+
+// Remotes serves a room's sources or its destinations.
+type Remotes struct {
+	Kind    remote.Kind
+	Locate  *api.Locator
+	Service *remote.Service
+	Storage *access.Storage
+}
+
+// Routes returns the routes of the kind.
+func (h *Remotes) Routes() []api.Route {
+	list := "/v1/rooms/:room/" + string(h.Kind) + "s"
+	item, owner, admin := list+"/:"+h.param(), h.Locate.PreferRoomOwner, api.InRoom(auth.Admin)
+	return []api.Route{
+		{Method: "GET", Path: list, Location: owner, Auth: admin, Handler: h.list},
+		{Method: "GET", Path: item, Location: owner, Auth: admin, Handler: h.get},
+		// Even on an open node, a foreign page must not reach the addresses of --dial-allow.
+		{Method: "PUT", Path: item, Location: owner, Auth: admin, Handler: h.put, Origin: api.TrustedOriginsAlways},
+		{Method: "DELETE", Path: item, Location: owner, Auth: admin, Handler: h.delete},
+	}
+}
+
+func (h *Remotes) param() string {
+	if h.Kind == remote.Source {
+		return "publication"
+	}
+	return "name"
+}
+
+func (h *Remotes) id(r *api.Request) remote.ID {
+	return remote.ID{Kind: h.Kind, Room: r.Room(), Name: r.Param(h.param())}
+}
+
+type sourceRequest struct {
+	remote.Endpoint
+	OnDemand bool `json:"on_demand"`
+}
+
+type destinationRequest struct {
+	remote.Endpoint
+	Publication string `json:"publication"`
+	Enabled     bool   `json:"enabled"`
+}
+
+type remoteView struct {
+	Name        string  `json:"name"`
+	Publication *string `json:"publication"`
+	Target      string  `json:"target"`
+	OnDemand    *bool   `json:"on_demand,omitempty"`
+	Enabled     *bool   `json:"enabled,omitempty"`
+	Sealed      bool    `json:"sealed"`
+	State       string  `json:"state"`
+	Cause       *string `json:"cause"`
+	Node        *string `json:"node"`
+}
+
+func viewRemote(i remote.Info) remoteView {
+	v := remoteView{Name: i.Name, Target: i.Target, Sealed: i.Sealed, State: i.State, Cause: httpx.StringOrNil(i.Cause), Node: httpx.StringOrNil(i.Node)}
+	if i.Kind == remote.Source {
+		v.Publication, v.OnDemand = &i.Name, &i.OnDemand
+	} else {
+		v.Publication, v.Enabled = httpx.StringOrNil(i.Publication), new(!i.Disabled)
+	}
+	return v
+}
+
+func (h *Remotes) decode(w http.ResponseWriter, r *api.Request) (remote.Endpoint, remote.Options, error) {
+	if h.Kind == remote.Source {
+		var body sourceRequest
+		err := r.ReadJSON(w, &body)
+		return body.Endpoint, remote.Options{OnDemand: body.OnDemand}, err
+	}
+	body := destinationRequest{Enabled: true}
+	err := r.ReadJSON(w, &body)
+	return body.Endpoint, remote.Options{Publication: body.Publication, Disabled: !body.Enabled}, err
+}
+
+func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
+	endpoint, options, err := h.decode(w, r)
+	if err != nil {
+		return err
+	}
+	if err := h.Storage.CheckSettings(r.Caller, r.Room()); err != nil {
+		return err
+	}
+	info, created, err := h.Service.Put(r.Context(), h.id(r), endpoint, options)
+	if err != nil {
+		return err
+	}
+	if created {
+		return httpx.WriteJSON(w, http.StatusCreated, viewRemote(info))
+	}
+	return httpx.WriteJSON(w, http.StatusOK, viewRemote(info))
+}
+
+func (h *Remotes) get(w http.ResponseWriter, r *api.Request) error {
+	info, err := h.Service.Get(h.id(r))
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, viewRemote(info))
+}
+
+func (h *Remotes) list(w http.ResponseWriter, r *api.Request) error {
+	list, err := h.Service.List(h.Kind, r.Room())
+	if err != nil {
+		return err
+	}
+	return httpx.WritePageAs(w, r.Request, list, func(i remote.Info) string { return i.Name }, viewRemote)
+}
+
+func (h *Remotes) delete(w http.ResponseWriter, r *api.Request) error {
+	return noContent(w, h.Service.Delete(r.Context(), h.id(r)))
+}

@@ -1,0 +1,152 @@
+package ingest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	// The resampler keeps the count of samples within 10 ms of the timestamps. At a constant bit
+	// rate all packets have one size, so the output needs no container, which would delay them.
+	opusArgs = "-nostdin -v error -probesize 32 -analyzeduration 0 -threads 1 -filter_threads 1 -copyts -protocol_whitelist pipe -f matroska -i %s -map 0:a " +
+		"-af aresample=48000:async=240:min_comp=0.01 -ac 2 -c:a libopus -b:a %d -vbr off -frame_duration 20 -compression_level 5 -flush_packets 1 -f data %s"
+	opusDuration = 20 * time.Millisecond
+	opusDelay    = 6500 * time.Microsecond // the encoder's lookahead
+	// bitrateStep is the bit rate of one byte per packet.
+	bitrateStep = 8 * int(time.Second/opusDuration)
+
+	converterQueue = 512      // frames
+	maxAudioFrame  = 16 << 10 // bytes
+	// How long ffmpeg may produce nothing, at first and later.
+	converterStartup, converterStall = 20 * time.Second, 5 * time.Second
+	minBackoff, maxBackoff           = time.Second, 30 * time.Second
+)
+
+var (
+	errStalled     = errors.New("ffmpeg produces no audio")
+	errInterrupted = errors.New("the audio has paused or changed its format")
+)
+
+// converter turns AAC or MP3 into Opus, and restarts ffmpeg when it fails.
+type converter struct {
+	tool    *ffmpeg.Tool
+	room    string // is charged for the memory
+	bitrate int
+	emit    func(pts time.Duration, packet []byte)
+	log     *slog.Logger
+	in      chan bridge.Frame
+	failing atomic.Bool
+}
+
+// write queues a frame, or drops it if ffmpeg is not reading.
+func (c *converter) write(f bridge.Frame) {
+	select {
+	case c.in <- f:
+	default:
+	}
+}
+
+// run converts until ctx is done.
+func (c *converter) run(ctx context.Context) {
+	for failures := 0; ; {
+		var first bridge.Frame
+		select {
+		case first = <-c.in:
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		err := c.convert(ctx, first)
+		pause := minBackoff - time.Since(began) // a stream must not start processes at will
+		if ctx.Err() == nil && !errors.Is(err, errInterrupted) {
+			if failures++; time.Since(began) > maxBackoff {
+				failures = 1
+			}
+			if pause = retry.Backoff(minBackoff, maxBackoff, failures); !c.failing.Swap(true) {
+				c.log.Warn("audio cannot be converted", "codec", first.Format.Codec, "err", err)
+			}
+		}
+		if retry.Sleep(ctx, pause) != nil || ctx.Err() != nil {
+			return
+		}
+		for pause > 0 && len(c.in) > 0 { // too late to be played
+			<-c.in
+		}
+	}
+}
+
+// convert runs one process and returns why it ended.
+func (c *converter) convert(ctx context.Context, first bridge.Frame) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	packet := make([]byte, c.bitrate/bitrateStep)
+	args := strings.Fields(fmt.Sprintf(opusArgs, ffmpeg.InputURL(0), len(packet)*bitrateStep, ffmpeg.OutputURL(0)))
+	process, err := c.tool.Start(ctx, ffmpeg.Command{Name: "audio to Opus", Room: c.room, Args: args, Inputs: 1, Outputs: 1, Urgent: true})
+	if err != nil {
+		return err
+	}
+	watchdog := time.AfterFunc(converterStartup, func() { stop(errStalled) })
+	defer watchdog.Stop()
+	var wg sync.WaitGroup
+	wg.Go(func() { stop(c.feed(ctx, process.In[0], first)) })
+	wg.Go(func() {
+		for pts := first.PTS - opusDelay; ; pts += opusDuration {
+			if _, err := io.ReadFull(process.Out[0], packet); err != nil {
+				stop(fmt.Errorf("read from ffmpeg: %w", err))
+				return
+			}
+			watchdog.Reset(converterStall)
+			c.failing.Store(false)
+			c.emit(pts, packet)
+		}
+	})
+	<-ctx.Done()
+	process.Kill()
+	wg.Wait()
+	return errors.Join(context.Cause(ctx), process.Wait())
+}
+
+// feed writes frames to ffmpeg, beginning with first. It ends at a long gap, which ffmpeg would
+// fill with a burst of silence.
+func (c *converter) feed(ctx context.Context, to io.Writer, first bridge.Frame) error {
+	format := first.Format
+	w, err := frameio.NewMatroskaWriter(to, frames.Track{Kind: "audio", Codec: format.Codec, Rate: uint32(format.Rate), Channels: format.Channels, Config: format.Config})
+	if err != nil {
+		return err
+	}
+	paused := time.NewTimer(time.Hour)
+	defer paused.Stop()
+	for f, last := first, first.PTS; sameAudio(f.Format, format) && f.PTS-last <= maxStep; {
+		last = max(last, f.PTS)
+		if err := w.Write((origin + last - first.PTS).Milliseconds(), true, f.Data); err != nil {
+			return fmt.Errorf("write to ffmpeg: %w", err)
+		}
+		paused.Reset(converterStall - time.Second) // before the watchdog blames ffmpeg
+		select {
+		case f = <-c.in:
+		case <-paused.C:
+			return errInterrupted
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return errInterrupted
+}
+
+func sameAudio(a, b *bridge.Format) bool {
+	return a.Codec == b.Codec && a.Rate == b.Rate && a.Channels == b.Channels && bytes.Equal(a.Config, b.Config)
+}

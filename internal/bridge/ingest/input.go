@@ -1,0 +1,48 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// maxLead is how far a paced stream may be ahead of real time.
+const maxLead = 2 * time.Second
+
+// copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
+// returns why the stream ended. With paced, a file that is sent at full speed plays in real time.
+func copyFrames(ctx context.Context, r bridge.Reader, paced bool, write func(bridge.Frame), log *slog.Logger) session.Cause {
+	var times timeline
+	var sets parameterSets
+	for began := time.Now(); ; {
+		f, err := r.Read()
+		if err == nil {
+			if err = sets.complete(&f); err != nil {
+				err = fmt.Errorf("%w: %w", bridge.ErrMalformed, err)
+			}
+		}
+		switch {
+		case errors.Is(err, bridge.ErrMalformed):
+			log.Info("stream is malformed", "err", err)
+			return session.CauseMalformed
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			return session.CauseSilent
+		case err != nil:
+			return session.CausePeerClosed
+		}
+		now := time.Now()
+		times.place(&f, now)
+		// An encoder whose clock is a little fast must not fall ever further behind.
+		if wait := (f.DTS-origin)/200*199 - maxLead - now.Sub(began); paced && wait > 0 {
+			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
+		}
+		write(f)
+	}
+}

@@ -1,0 +1,167 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// maxTracks limits the changes of codec in one session, because each concerns all viewers.
+const maxTracks = 32
+
+// media turns frames into the tracks of a claim. Only one goroutine at a time may write or close.
+type media struct {
+	cfg             *Config
+	labels          session.Labels
+	requestKeyframe func() // may be nil
+
+	claim        *sfu.Claim // nil until the stream is on air; earlier audio only warms up the converter
+	audio, video *track
+	added        int
+	reported     time.Time
+	lastVideo    time.Duration
+	endRepair    func() // nil without B-frames
+
+	audioFormat   *bridge.Format
+	audioCodec    string // that viewers get; "" for none
+	badAudio      atomic.Bool
+	converter     atomic.Pointer[converter]
+	converted     atomic.Pointer[track] // where the converter's packets go
+	stopConverter func()
+}
+
+// codecFor returns the codec in which viewers get audio of a format, or "" if they cannot.
+func (m *media) codecFor(f *bridge.Format) string {
+	switch f.Codec {
+	case bridge.AAC, bridge.MP3:
+		if _, err := m.cfg.FFmpeg.Path(); err == nil {
+			return frames.Opus
+		}
+	case frames.Opus:
+		if f.Channels <= 2 {
+			return f.Codec
+		}
+	case frames.PCMU, frames.PCMA:
+		if f.Rate == 8000 && f.Channels <= 1 {
+			return f.Codec
+		}
+	}
+	return ""
+}
+
+func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
+	if f.Format != m.audioFormat {
+		m.audioFormat, m.audioCodec = f.Format, m.codecFor(f.Format)
+	}
+	if m.audioCodec == "" || len(f.Data) > maxAudioFrame {
+		m.badAudio.Store(true)
+		return nil
+	}
+	if err := m.prepare(&m.audio, m.audioCodec, f.DTS); err != nil || len(f.Data) == 0 {
+		return err
+	}
+	switch {
+	case f.Format.Codec != m.audioCodec:
+		m.badAudio.Store(false)
+		m.converted.Store(m.audio)
+		m.startConverter(ctx).write(f)
+	case m.audio != nil:
+		m.badAudio.Store(m.audio.writeAudio(f.PTS, f.Data) != nil)
+	}
+	return nil
+}
+
+// startConverter returns the converter, which it starts at the first call.
+func (m *media) startConverter(ctx context.Context) *converter {
+	if c := m.converter.Load(); c != nil {
+		return c
+	}
+	c := &converter{
+		tool: m.cfg.FFmpeg, room: m.labels.Room, bitrate: m.cfg.AudioBitrate, in: make(chan bridge.Frame, converterQueue),
+		log: m.cfg.Log.With("room", m.labels.Room, "publication", m.labels.Publication),
+		emit: func(pts time.Duration, packet []byte) {
+			if t := m.converted.Load(); t != nil {
+				_ = t.write(pts, packet) // the track has been replaced, or receivers see a loss
+			}
+		},
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { c.run(ctx) })
+	m.stopConverter = func() { cancel(); running.Wait() }
+	m.converter.Store(c)
+	return c
+}
+
+func (m *media) writeVideo(f bridge.Frame) error {
+	if f.PTS < m.lastVideo && m.endRepair == nil && m.cfg.RepairBFrames {
+		m.endRepair = m.cfg.Transcoder.Repair(m.labels.Room, m.labels.Publication)
+	}
+	m.lastVideo = f.PTS
+	if err := m.prepare(&m.video, f.Format.Codec, f.DTS); err != nil || m.video == nil {
+		return err
+	}
+	if err := m.video.write(f.PTS, f.Data); err != nil && !errors.Is(err, frameio.ErrFull) {
+		return fmt.Errorf("%w: %w", bridge.ErrMalformed, err)
+	}
+	return nil
+}
+
+// prepare makes *t a track of the codec if the stream is on air, and keeps both tracks on one
+// clock. By arrival times alone, viewers would take the converter's delay for an offset.
+func (m *media) prepare(t **track, codec string, at time.Duration) error {
+	if m.claim == nil {
+		return nil
+	}
+	if *t == nil || (*t).codec != codec {
+		if m.added++; m.added > maxTracks {
+			return sfu.ErrTooMany
+		}
+		next, err := addTrack(m.claim, codec, m.requestKeyframe)
+		if err != nil {
+			return err
+		}
+		(*t).close()
+		*t, m.reported = next, time.Time{}
+	}
+	if now := time.Now(); now.Sub(m.reported) >= time.Second {
+		m.reported = now
+		m.audio.report(at, now)
+		m.video.report(at, now)
+	}
+	return nil
+}
+
+// refine adjusts the SFU's diagnosis for what is converted. Any goroutine may call it.
+func (m *media) refine(trouble sfu.Trouble) session.Cause {
+	if t, l := m.cfg.Transcoder, m.labels; trouble == sfu.BFrames && t.CanTranscode(l.Room, l.Publication) &&
+		t.Status(l.Room, l.Publication).State != transcode.Unavailable {
+		trouble = ""
+	}
+	c := m.converter.Load()
+	if (trouble == "" || trouble == sfu.NoRTP) && (m.badAudio.Load() || c != nil && c.failing.Load()) {
+		return session.CauseAudioCodec
+	}
+	return session.Cause(trouble)
+}
+
+func (m *media) close() {
+	if m.stopConverter != nil {
+		m.stopConverter()
+	}
+	if m.endRepair != nil {
+		m.endRepair()
+	}
+	m.audio.close()
+	m.video.close()
+}

@@ -1,0 +1,159 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	// videoWait is how long a stream sends only audio before it goes on air without video.
+	videoWait = 300 * time.Millisecond
+	// keyframeWait is how long a handover waits for a keyframe.
+	keyframeWait = 12 * time.Second
+)
+
+// cue finds the frame at which a stream goes on air. It depends only on the frames, so the entry
+// node knows when the owner has switched.
+type cue struct {
+	handover bool // another node is on air until then, so there is time to wait for a keyframe
+	video    bool // the stream is known to have video
+	first    time.Duration
+}
+
+func (c *cue) reached(f bridge.Frame) bool {
+	c.first, c.video = cmp.Or(c.first, f.DTS), c.video || f.Format.Video
+	if c.handover && c.video {
+		return f.Format.Video && f.Key || f.DTS-c.first >= keyframeWait
+	}
+	return f.Format.Video || f.DTS-c.first >= videoWait
+}
+
+// publisher is the session of a stream on its room's owner. It is the sink for this node.
+type publisher struct {
+	session *session.Session
+	opened  chan struct{} // closed once session has its final value
+	claim   *sfu.Claim
+	bytes   atomic.Uint64
+	id      string
+
+	cue     cue
+	onAir   func() // may be nil
+	media   media
+	failure bool
+}
+
+// openPublisher reserves a publication and opens its session.
+func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publisher, error) {
+	labels.Publication = cmp.Or(labels.Publication, access.MainPublication)
+	p := &publisher{id: s.cfg.Sessions.NewID(), opened: make(chan struct{}), media: media{cfg: &s.cfg, labels: labels}}
+	defer close(p.opened)
+	if err := p.reserve(); err != nil {
+		return nil, err
+	}
+	transport := session.TransportUDP
+	if labels.Protocol == bridge.RTMP || labels.Protocol == bridge.RTSP {
+		transport = session.TransportTCP
+	}
+	var err error
+	p.session, err = s.cfg.Sessions.OpenExternal(session.ExternalSetup{
+		ID: p.id, Role: session.RolePublisher, Labels: labels, Remote: remote, Transport: transport, Bytes: p.bytes.Load,
+		Closed:   func(session.Cause) { p.claim.Close() },
+		Diagnose: func(now time.Time) session.Cause { return p.media.refine(p.claim.Diagnose(now)) },
+	})
+	if err != nil {
+		p.claim.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// reserve claims the publication. Its tracks are not known yet.
+func (p *publisher) reserve() (err error) {
+	l := p.media.labels
+	cfg := sfu.ClaimConfig{Session: session.PublicID(p.id), Identity: l.Identity, Name: l.Name}
+	cfg.Ended = func(reason sfu.EndReason) {
+		switch <-p.opened; {
+		case p.session == nil:
+		case reason == sfu.EndReplaced:
+			p.session.Close(session.CauseReplaced)
+		default:
+			p.session.Close(session.CauseRoomEnded)
+		}
+	}
+	p.claim, err = p.media.cfg.Rooms.Publish(l.Room, l.Publication, cfg)
+	return err
+}
+
+// write implements sink. An unusable frame ends the session.
+func (p *publisher) write(ctx context.Context, f bridge.Frame) {
+	if p.failure {
+		return
+	}
+	p.bytes.Add(uint64(len(f.Data)))
+	err := p.forward(ctx, f)
+	switch p.failure = err != nil; {
+	case err == nil, errors.Is(err, sfu.ErrClosed): // whoever closed the claim ends the session
+	case errors.Is(err, errVideoCodec):
+		p.session.Close(session.CauseVideoCodec)
+	case errors.Is(err, sfu.ErrPublicationBusy):
+		p.session.Close(session.CauseBusy)
+	case errors.Is(err, sfu.ErrTooMany):
+		p.session.Close(session.CauseTooMany)
+	default:
+		p.media.cfg.Log.Info("stream is malformed", "session", session.PublicID(p.id), "err", err)
+		p.session.Close(session.CauseMalformed)
+	}
+}
+
+var errVideoCodec = errors.New("WebRTC does not carry the video codec")
+
+func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
+	if f.Format.Video {
+		if _, known := frameio.Capability(f.Format.Codec); !known {
+			return errVideoCodec
+		}
+	}
+	if p.media.claim == nil && p.cue.reached(f) {
+		if p.cue.video {
+			p.claim.ExpectVideo()
+		}
+		if err := p.claim.Start(); err != nil {
+			return err
+		}
+		if p.media.claim = p.claim; p.onAir != nil {
+			p.onAir()
+		}
+	}
+	switch {
+	case !f.Format.Video:
+		return p.media.writeAudio(ctx, f)
+	case len(f.Data) == 0:
+		return nil
+	}
+	return p.media.writeVideo(f)
+}
+
+// ended implements sink.
+func (p *publisher) ended() <-chan struct{} { return p.session.Done() }
+
+// asked implements sink. An encoder that is connected to a draining node cannot leave it.
+func (*publisher) asked() <-chan url.Values { return nil }
+
+// close implements sink.
+func (p *publisher) close(c session.Cause) session.Cause {
+	p.session.Close(c)
+	<-p.session.Done()
+	p.media.close()
+	return p.session.Info().Cause
+}

@@ -1,0 +1,179 @@
+// Package ingest publishes the frames of other protocols in rooms.
+//
+// The entry node has the encoder's connection. It repairs times and keyframes, and passes the
+// frames to a sink on the room's owner, which has the session and converts the audio. When the
+// owner changes, only the sink is replaced, so the encoder stays connected (ADR 85).
+package ingest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"net/url"
+	"sync"
+
+	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/admit"
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// Config configures a Service.
+type Config struct {
+	Stages     *admit.Stages
+	RPC        *noderpc.RPC
+	Rooms      *sfu.Rooms
+	Sessions   *session.Table
+	FFmpeg     *ffmpeg.Tool
+	Transcoder *transcode.Service
+
+	AudioBitrate  int // of converted audio, in bit/s
+	RepairBFrames bool
+	Log           *slog.Logger
+}
+
+// Service serves the encoders that are connected to this node, and those that other nodes
+// forward to it. It is safe for concurrent use.
+type Service struct {
+	cfg     Config
+	serving sync.WaitGroup // calls of Serve and receive
+
+	mu       sync.Mutex // guards the fields below
+	closed   bool
+	streams  map[*stream]struct{}
+	received map[string]chan<- url.Values // by session ID; see Reconnect
+}
+
+// New returns a Service and registers its RPC handler.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg, streams: map[*stream]struct{}{}, received: map[string]chan<- url.Values{}}
+	cfg.RPC.HandleStream("POST "+forwardPath, s.receive)
+	return s
+}
+
+// locked calls change with s.mu held.
+func (s *Service) locked(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+// enter counts a call in s.serving and registers its stream, if any. It reports false after Close.
+func (s *Service) enter(st *stream) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return false
+	}
+	if s.serving.Add(1); st != nil {
+		s.streams[st] = struct{}{}
+	}
+	return true
+}
+
+// Serve refuses an encoder, or publishes its stream until that ends.
+func (s *Service) Serve(ctx context.Context, e bridge.Encoder) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r := e.Request()
+	st := &stream{service: s, request: r, cancel: cancel, switched: make(chan struct{}, 1)}
+	err := problem.New("stopping")
+	if s.enter(st) {
+		defer s.serving.Done()
+		defer s.locked(func() { delete(s.streams, st) })
+		err = st.run(ctx, e)
+	}
+	if errors.Is(err, context.Canceled) {
+		err = problem.New("stopping")
+	}
+	if err != nil {
+		e.Refuse(s.cfg.Stages.Refuse(r.Protocol, session.RolePublisher, r.Room, r.Remote, err))
+	}
+}
+
+// Pull publishes a source's frames on this node until they end or ctx is done, and closes r. It
+// calls onAir when viewers get them. It returns the cause of the end, or why the source was refused.
+func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Reader, onAir func()) (session.Cause, error) {
+	defer func() { _ = r.Close() }()
+	gate := s.cfg.Stages.Gate
+	release, err := gate.Admission.Admit(load.Publisher)
+	if err != nil {
+		return "", err
+	}
+	p, err := s.openPublisher(labels, netip.Addr{})
+	if release(); err != nil {
+		return "", err
+	}
+	p.onAir = onAir
+	if k, ok := r.(bridge.KeyframeRequester); ok {
+		p.media.requestKeyframe = k.RequestKeyframe
+	}
+	var copying sync.WaitGroup
+	copying.Go(func() {
+		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
+		p.session.Close(copyFrames(ctx, r, false, func(f bridge.Frame) { p.write(ctx, f) }, log))
+	})
+	select {
+	case <-p.ended():
+	case <-ctx.Done():
+		p.session.Close(session.CauseDeleted)
+	}
+	_ = r.Close()
+	copying.Wait()
+	return p.close(session.CauseDeleted), nil
+}
+
+// Reconnect asks the entry node of a session to move it to the room's owner. It reports false
+// if no other node forwards the session. Only the query of the URL is used.
+func (s *Service) Reconnect(id, to string) (notified bool, err error) {
+	u, err := url.Parse(to)
+	if err != nil {
+		return false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case s.received[id] <- u.Query():
+	default:
+	}
+	return s.received[id] != nil, nil
+}
+
+// Forwarded returns, for each encoder that is connected here but has its session on another
+// node, the function that disconnects it.
+func (s *Service) Forwarded() (closers []func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for st := range s.streams {
+		if st.forwarded.Load() {
+			closers = append(closers, st.cancel)
+		}
+	}
+	return closers
+}
+
+// Collect is a metrics.Source.
+func (s *Service) Collect(out metrics.Sink) {
+	var n int
+	s.locked(func() { n = len(s.streams) })
+	metrics.Gauge(out, "sluice_ingest_encoders", "RTMP and SRT encoders that are connected to this node.", n)
+	metrics.Gauge(out, "sluice_ingest_forwarded", "RTMP and SRT encoders whose frames this node forwards to another.", len(s.Forwarded()))
+}
+
+// Close disconnects all encoders and waits for them. Call it after the sessions have been closed.
+func (s *Service) Close() {
+	s.locked(func() {
+		s.closed = true
+		for st := range s.streams {
+			st.cancel()
+		}
+	})
+	s.serving.Wait()
+}

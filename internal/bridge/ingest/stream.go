@@ -1,0 +1,252 @@
+package ingest
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/admit"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/placement"
+	"github.com/sluicemedia/sluice/session"
+)
+
+const (
+	// resumeTimeout is how long an encoder stays connected without a session.
+	resumeTimeout = 10 * time.Second
+	// ownerInterval is how often a stream checks its room's owner.
+	ownerInterval = 250 * time.Millisecond
+	// moveInterval is the pause after a move that failed.
+	moveInterval = 2 * time.Second
+	// overlap is how long two nodes are both on air at least, so that the relay learns of the new one.
+	overlap = 500 * time.Millisecond
+)
+
+// sink is a session that takes a stream's frames. Calls of write and close must not overlap.
+type sink interface {
+	// write does not block.
+	write(context.Context, bridge.Frame)
+	// ended is closed when the session has ended.
+	ended() <-chan struct{}
+	// asked receives the query for the next session when the session's node drains.
+	asked() <-chan url.Values
+	// close ends the session, unless it has ended, and returns the cause that it ended with.
+	close(session.Cause) session.Cause
+}
+
+// stream is an encoder on its entry node.
+type stream struct {
+	service   *Service
+	request   bridge.Request
+	cancel    context.CancelFunc
+	forwarded atomic.Bool
+	switched  chan struct{} // signaled when previous gets no more frames; capacity 1
+	node      string        // of current; only run's goroutine uses it
+
+	mu       sync.Mutex // guards the fields below; only run's goroutine changes the sinks
+	current  sink       // nil while the stream resumes
+	previous sink       // during a move
+	handover handover
+	hasVideo bool
+}
+
+// handover decides when the previous sink of a move has had its last frame: before a keyframe
+// after the one at which the next went on air. Its viewers can then continue from the relay.
+type handover struct {
+	start, end cue
+	started    time.Duration // 0 until start is reached
+	done       bool
+}
+
+func (h *handover) isDone(f bridge.Frame) bool {
+	switch {
+	case h.started == 0 && h.start.reached(f):
+		h.started = f.DTS
+	case h.started != 0 && f.DTS >= h.started+overlap && h.end.reached(f):
+		h.done = true
+	}
+	return h.done
+}
+
+// run publishes the stream. It returns an error only if it has not accepted the encoder.
+func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
+	cfg := &st.service.cfg
+	if n := cfg.Stages.Node; n.Started() && !n.Accepting() {
+		return problem.New("stopping")
+	}
+	if err := st.open(ctx, hello{}); err != nil {
+		return err
+	}
+	cause := session.CausePeerClosed
+	if r, err := e.Accept(); err == nil {
+		log := cfg.Log.With("protocol", st.request.Protocol, "room", st.request.Room, "publication", st.request.Publication)
+		var copying sync.WaitGroup
+		ended := make(chan session.Cause, 1)
+		copying.Go(func() {
+			defer st.cancel()
+			ended <- copyFrames(ctx, r, st.request.Protocol == bridge.RTMP, func(f bridge.Frame) { st.write(ctx, f) }, log)
+		})
+		if cause = st.follow(ctx); len(ended) > 0 {
+			cause = <-ended
+		}
+		st.cancel()
+		_ = r.Close()
+		copying.Wait()
+	}
+	st.drop(&st.previous, cause)
+	st.drop(&st.current, cause)
+	return nil
+}
+
+func (st *stream) write(ctx context.Context, f bridge.Frame) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.hasVideo = st.hasVideo || f.Format.Video
+	switch {
+	case st.previous == nil:
+	case !st.handover.isDone(f):
+		st.previous.write(ctx, f)
+	case len(st.switched) == 0:
+		st.switched <- struct{}{}
+	}
+	if st.current != nil {
+		st.current.write(ctx, f)
+	}
+}
+
+// open opens a session on the room's owner. The current one, if any, becomes the previous.
+func (st *stream) open(ctx context.Context, h hello) error {
+	s, stages := st.service, st.service.cfg.Stages
+	client, err := stages.Authorize(ctx, st.request, auth.Publish)
+	if err != nil {
+		return err
+	}
+	st.mu.Lock()
+	h.Request, h.Handover, h.Video = st.request, st.current != nil, st.hasVideo
+	st.mu.Unlock()
+	return stages.Place(ctx, placement.Offer{Room: client.Room, Publication: client.Publication}, func(ctx context.Context, node string) (err error) {
+		var next sink
+		switch {
+		case h.Handover && node == st.node: // the room is back
+			return nil
+		case node == stages.Node.ID:
+			next, err = s.admit(ctx, client, h)
+		default:
+			next, err = forward(ctx, stages.Node.Registry.Transport(), node, h)
+		}
+		if err != nil {
+			return err
+		}
+		st.node = node
+		st.forwarded.Store(node != stages.Node.ID)
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		if len(st.switched) > 0 { // of an earlier move
+			<-st.switched
+		}
+		st.previous, st.current, st.handover = st.current, next, handover{start: h.cue(), end: h.cue()}
+		return nil
+	})
+}
+
+// admit opens the session of an authorized client on this node.
+func (s *Service) admit(ctx context.Context, c admit.Client, h hello) (p *publisher, err error) {
+	c.Resumed, c.Query = h.Resumed, h.Query
+	err = s.cfg.Stages.Open(ctx, c, func(labels session.Labels) (err error) {
+		if p, err = s.openPublisher(labels, c.Remote); err == nil {
+			p.cue = h.cue()
+		}
+		return err
+	})
+	return p, err
+}
+
+// drop closes and removes one of the sinks, if it exists, and returns the cause that it ended with.
+func (st *stream) drop(s *sink, c session.Cause) session.Cause {
+	st.mu.Lock()
+	old := *s
+	*s = nil
+	st.mu.Unlock()
+	if old == nil {
+		return c
+	}
+	return old.close(c)
+}
+
+// follow keeps the stream on its room's owner until ctx is done or its session ends for good.
+func (st *stream) follow(ctx context.Context) session.Cause {
+	n := st.service.cfg.Stages.Node
+	ticker := time.NewTicker(ownerInterval)
+	defer ticker.Stop()
+	if !n.Clustered() {
+		ticker.Stop()
+	}
+	var query url.Values // not nil once the current node has asked for a move
+	var nextMove time.Time
+	for {
+		var previousEnded <-chan struct{}
+		if st.previous != nil {
+			previousEnded = st.previous.ended()
+		}
+		select {
+		case <-ctx.Done():
+			return session.CauseDrained
+		case <-st.switched:
+			st.drop(&st.previous, session.CauseReplaced)
+		case <-previousEnded:
+			if c := st.drop(&st.previous, session.CauseReplaced); c == session.CauseKicked {
+				return c
+			}
+		case query = <-st.current.asked():
+		case <-st.current.ended():
+			c := st.drop(&st.current, session.CauseInternal)
+			lost := c == session.CauseNodeLost || c == session.CauseSuperseded || c == session.CauseDrained && st.node != n.ID
+			if query = nil; !lost || !st.resume(ctx) {
+				return c
+			}
+		case now := <-ticker.C:
+			owner, owned := n.Registry.Owner(st.request.Room)
+			switch member, _ := n.Member(st.node); {
+			case st.node != n.ID && !n.Alive(st.node):
+				st.drop(&st.current, session.CauseNodeLost)
+				if query = nil; !st.resume(ctx) {
+					return session.CauseNodeLost
+				}
+			case !owned, owner.Node == st.node, st.previous != nil, now.Before(nextMove):
+			case query == nil && member.State == cluster.Draining: // it asks when the session's turn has come
+			case st.open(ctx, hello{Resumed: true, Query: query}) == nil:
+				query = nil
+			default: // the relay carries the stream to the owner meanwhile
+				nextMove = time.Now().Add(moveInterval)
+			}
+		}
+	}
+}
+
+// resume replaces a session that was lost with its node, and reports whether it has.
+func (st *stream) resume(ctx context.Context) bool {
+	cfg := &st.service.cfg
+	st.drop(&st.previous, session.CauseReplaced)
+	limited, cancel := context.WithTimeout(ctx, resumeTimeout)
+	defer cancel()
+	for {
+		err := st.open(limited, hello{Resumed: true})
+		if err == nil {
+			return true
+		}
+		t, _ := cfg.Stages.ProblemOf(err)
+		if t.Status == http.StatusUnauthorized || t.Status == http.StatusForbidden || retry.Sleep(limited, ownerInterval) != nil {
+			if ctx.Err() == nil {
+				cfg.Log.Warn("encoder disconnected: no node takes its stream", "room", st.request.Room, "problem", t.Name, "err", err)
+			}
+			return false
+		}
+	}
+}

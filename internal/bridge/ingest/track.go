@@ -1,0 +1,73 @@
+package ingest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// track feeds one track of a claim.
+type track struct {
+	codec   string
+	rate    int64
+	packets *frameio.Source
+	track   *sfu.Track
+	next    int64 // the timestamp that continues the audio
+}
+
+// addTrack adds a track of a codec that frameio.Capability knows. requestKeyframe may be nil.
+func addTrack(claim *sfu.Claim, codec string, requestKeyframe func()) (_ *track, err error) {
+	capability, _ := frameio.Capability(codec)
+	t := &track{codec: codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, requestKeyframe)}
+	cfg := t.packets.TrackConfig()
+	if requestKeyframe == nil { // so that viewers start from the cache, without waiting for a response
+		cfg.Codec.RTCPFeedback = nil
+	}
+	if t.track, err = claim.AddTrack(cfg, t.packets); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// write packetizes a frame. It is safe for concurrent use.
+func (t *track) write(pts time.Duration, data []byte) error {
+	return t.packets.WriteFrame(uint32(ticks(pts, t.rate)), data)
+}
+
+// writeAudio sends Opus as it is, and G.711 in packets of at most 20 ms. It evens out rounded or
+// jittery times, which receivers would take for gaps.
+func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
+	const tolerance = 15 * time.Millisecond
+	if at := ticks(pts, t.rate); max(at-t.next, t.next-at) > ticks(tolerance, t.rate) {
+		t.next = at
+	}
+	if t.codec == frames.Opus {
+		err = t.packets.WriteFrame(uint32(t.next), data)
+		t.next += opus.PacketDuration2(data)
+		return err
+	}
+	for samples := range slices.Chunk(data, 160) {
+		err = t.packets.WriteFrame(uint32(t.next), samples)
+		t.next += int64(len(samples))
+	}
+	return err
+}
+
+// report ties the track to the stream's clock, which shows at now. t may be nil.
+func (t *track) report(at time.Duration, now time.Time) {
+	if t != nil {
+		t.track.SenderReport(uint64(ticks(at, 1<<32)), uint32(ticks(at, t.rate)), now)
+	}
+}
+
+// close ends the track. t may be nil.
+func (t *track) close() {
+	if t != nil {
+		t.packets.Close()
+	}
+}

@@ -1,0 +1,83 @@
+package remotes_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/camera"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+)
+
+func TestCamera(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{Audio: true}), startNode(t)
+		stream := fixture.OpenStream(t, sim.Client(t), n.LocalURL()+room+"/events")
+		send(t, n, "PUT", source, permanent, 201)
+		stream.WaitContaining(t, "source.changed", `"name":"main"`, `"state":"live"`)
+		v := watch(t, n, "yard")
+		n.WantMetrics(t, `sluice_sources{state="live"} 1`)
+		send(t, n, "PUT", source, permanent, 200)
+		wantConnections(t, cam, time.Second, 1, 1)
+
+		cam.Close()
+		await(t, n, source, "retrying", "unreachable")
+		cam = startCamera(t, camera.Config{})
+		await(t, n, source, "live", "")
+		wantVideo(t, v)
+
+		send(t, n, "POST", room+"/end", "", 204)
+		wantConnections(t, cam, 5*time.Second, 1, 2)
+		send(t, n, "DELETE", source, "", 204)
+		wantConnections(t, cam, time.Second, 0, 2)
+		send(t, n, "PUT", source, permanent, 201)
+		await(t, n, source, "live", "")
+		send(t, n, "DELETE", room, "", 204)
+		wantConnections(t, cam, 5*time.Second, 0, 3)
+		send(t, n, "GET", room, "", 404)
+	})
+}
+
+func TestBackoff(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{User: "ann", Password: "secret"}), startNode(t)
+		send(t, n, "PUT", source, permanent, 201)
+		await(t, n, source, "retrying", "unauthorized")
+		wantConnections(t, cam, 800*time.Millisecond, 0, 1)
+		time.Sleep(time.Minute)
+		before := cam.Accepted()
+		time.Sleep(2 * time.Minute)
+		if got := cam.Accepted() - before; got < 4 || got > 8 {
+			t.Errorf("got %d attempts in two minutes, want 4 to 8", got)
+		}
+	})
+}
+
+func TestOnDemandViewers(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{}), startNode(t)
+		for i := range 100 {
+			if i%10 == 0 {
+				send(t, n, "POST", "/v1/rooms", fmt.Sprintf(`{"name":"r%d"}`, i/10), 201)
+			}
+			send(t, n, "PUT", fmt.Sprintf("/v1/rooms/r%d/sources/c%d", i/10, i%10), onDemand, 201)
+		}
+		wantConnections(t, cam, time.Minute, 0, 0)
+		n.WantMetrics(t, `sluice_sources{state="idle"} 100`)
+		if got := len(n.Sessions().List()); got != 0 { // every child process belongs to one
+			t.Errorf("got %d sessions, want none", got)
+		}
+
+		named, program := watch(t, n, "r1/c5"), watch(t, n, "r2")
+		wantConnections(t, cam, 35*time.Second, 2, 2)
+		named.Close(t)
+		program.Close(t)
+		wantConnections(t, cam, 28*time.Second, 2, 2)
+		wantConnections(t, cam, 4*time.Second, 0, 2)
+		await(t, n, "/v1/rooms/r1/sources/c5", "idle", "")
+	})
+}
