@@ -48,6 +48,9 @@ func TestE2EFirefoxJoins(t *testing.T) {
 			if len(frames) > 0 {
 				last := frames[len(frames)-1]
 				behind = (last.At.Sub(epoch) - time.Duration(last.Number)*time.Second/30) % (10 * time.Second)
+				if behind > 10*time.Second-time.Second/30 { // the epoch is known only to within a frame
+					behind -= 10 * time.Second
+				}
 			}
 			t.Logf("%s, join %d: keyframe %.1f s old, video moves after %v, %d ms behind live, %d frames decoded, %d PLIs",
 				player.name, join+1, (started.Sub(epoch) % (10 * time.Second)).Seconds(), wait, behind.Milliseconds(),
