@@ -29,6 +29,7 @@ type media struct {
 	audio, video *track
 	added        int
 	reported     time.Time
+	zero         time.Time // when the stream's clock showed 0, by the least delayed frame since the report
 	lastVideo    time.Duration
 	endRepair    func() // nil without B-frames
 
@@ -134,10 +135,16 @@ func (m *media) prepare(t **track, codec string, at time.Duration) error {
 		(*t).close()
 		*t, m.reported = next, time.Time{}
 	}
-	if now := time.Now(); now.Sub(m.reported) >= time.Second {
-		m.reported = now
-		m.audio.report(at, now)
-		m.video.report(at, now)
+	now := time.Now()
+	if zero := now.Add(-at); m.zero.IsZero() || zero.Before(m.zero) {
+		m.zero = zero
+	}
+	if now.Sub(m.reported) >= time.Second {
+		// The SFU ignores the first report of a clock that has fallen behind.
+		for _, t := range []*track{m.audio, m.video, m.audio} {
+			t.report(now.Sub(m.zero), now)
+		}
+		m.reported, m.zero = now, time.Time{}
 	}
 	return nil
 }

@@ -1,0 +1,105 @@
+package ingest
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+func TestTimelineClosesJumps(t *testing.T) {
+	const step = 40 * time.Millisecond
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var l timeline
+		var base time.Duration
+		for i, start := 0, time.Now(); i < 500; i++ {
+			if i == 0 || r.IntN(50) == 0 {
+				base += time.Duration(1-2*r.IntN(2)) * (2*time.Second + time.Duration(r.Int64N(int64(1000*time.Hour))))
+			}
+			at := time.Duration(i) * step
+			video := bridge.Frame{Format: &bridge.Format{Video: true}, DTS: base + at, PTS: base + at + 2*step}
+			audio := bridge.Frame{Format: &bridge.Format{}, DTS: base + at, PTS: base + at}
+			l.place(&video, start.Add(at))
+			l.place(&audio, start.Add(at+time.Duration(r.Int64N(int64(step)))))
+			if video.DTS != origin+at || video.PTS != video.DTS+2*step || audio.PTS != video.DTS {
+				t.Fatalf("seed %d: got video at %v and %v, and audio at %v, want %v", seed, video.DTS, video.PTS, audio.PTS, origin+at)
+			}
+		}
+	}
+}
+
+func TestTimelineKeepsPauses(t *testing.T) {
+	var l timeline
+	start := time.Now()
+	// Slides, and then a stalled connection whose encoder drops frames. The values are seconds.
+	for _, tt := range []struct{ dts, arrival time.Duration }{{0, 0}, {5, 5}, {6, 12}, {12, 12}} {
+		f := bridge.Frame{Format: &bridge.Format{Video: true}, DTS: tt.dts * time.Second}
+		want := origin + f.DTS
+		if l.place(&f, start.Add(tt.arrival*time.Second)); f.DTS != want {
+			t.Errorf("got %v, want %v", f.DTS, want)
+		}
+	}
+}
+
+func accessUnit(nals ...[]byte) (b []byte) {
+	for _, nal := range nals {
+		b = appendNAL(b, nal)
+	}
+	return b
+}
+
+func TestParameterSets(t *testing.T) {
+	sps, newSPS := []byte{0x67, 0x42, 0xe0, 0x1f, 0xda}, []byte{0x67, 0x42, 0xe0, 0x28, 0xda}
+	pps, secondPPS, idr, slice, delimiter := []byte{0x68, 0xce}, []byte{0x68, 0x53}, []byte{0x65, 1}, []byte{0x41, 1}, []byte{9, 0xf0}
+	format := &bridge.Format{Video: true, Codec: frames.H264, ParameterSets: [][]byte{pps, sps}}
+	var p parameterSets
+	for i, tt := range []struct {
+		format   *bridge.Format
+		in, want []byte
+	}{
+		{format, accessUnit(delimiter, idr), accessUnit(sps, pps, idr)},
+		{format, accessUnit(slice), accessUnit(slice)},
+		{format, accessUnit(newSPS, secondPPS), nil},
+		{format, accessUnit(pps, idr), accessUnit(newSPS, pps, secondPPS, idr)},
+		{new(*format), accessUnit(idr), accessUnit(sps, pps, idr)},
+	} {
+		f := bridge.Frame{Format: tt.format, Data: tt.in, Key: true}
+		if err := p.complete(&f); err != nil || !bytes.Equal(f.Data, tt.want) || f.Key != bytes.HasSuffix(tt.want, idr) {
+			t.Errorf("frame %d: got %x, key %t and %v, want %x", i, f.Data, f.Key, err, tt.want)
+		}
+	}
+	for _, data := range [][]byte{{0, 0, 0, 9, 1}, accessUnit(bytes.Repeat(sps, maxSetSize)), bytes.Repeat(accessUnit(slice), 10000)} {
+		if err := p.complete(&bridge.Frame{Format: format, Data: data}); err == nil {
+			t.Errorf("%.12x: got no error", data)
+		}
+	}
+}
+
+func FuzzFrame(f *testing.F) {
+	codecs := []string{frames.H264, frames.H265, frames.AV1, frames.VP9, frames.Opus}
+	for i := range codecs {
+		f.Add(uint8(i), accessUnit([]byte{0x67, 0x42, 0xe0, 0x1f, 0xda}, []byte{0x26, 1, 2}, []byte{0x65, 1}))
+		f.Add(uint8(i), []byte{0x32, 2, 0x10, 0})
+	}
+	f.Fuzz(func(t *testing.T, codec uint8, data []byte) {
+		frame := bridge.Frame{Format: &bridge.Format{Codec: codecs[int(codec)%len(codecs)]}, Data: data}
+		if new(parameterSets).complete(&frame) != nil || len(frame.Data) == 0 {
+			return
+		}
+		if len(frame.Data) > len(data) {
+			t.Fatalf("got %d bytes from %d", len(frame.Data), len(data))
+		}
+		capability, _ := frameio.Capability(frame.Format.Codec)
+		out := track{codec: frame.Format.Codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, nil)}
+		if out.codec == frames.Opus {
+			_ = out.writeAudio(origin, frame.Data) // it may be too large
+		} else if err := out.write(origin, frame.Data); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

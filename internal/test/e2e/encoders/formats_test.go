@@ -1,0 +1,71 @@
+//go:build e2e && long && linux
+
+package encoders_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
+)
+
+// TestE2ELipSync measures in a recording how far the beeps are from the flashes.
+func TestE2ELipSync(t *testing.T) {
+	const x264 = "-c:v libx264 -preset veryfast "
+	for _, tt := range []struct {
+		ffmpeg            int
+		protocol, options string
+	}{
+		{0, "rtmp", x264 + "-c:a aac -ar 44100"},
+		{0, "rtmp", x264 + "-tune zerolatency -c:a libmp3lame -ar 44100 -output_ts_offset 16774"},
+		{0, "srt", x264 + "-c:a aac -ac 6"},
+		{0, "srt", x264 + "-c:a mp2 -output_ts_offset 95439"},
+		{1, "rtmp", x264 + "-c:a aac -ac 2"},
+		{1, "rtmp", "-c:v libx265 -preset ultrafast -tune zerolatency -c:a libopus"},
+		{1, "srt", "-c:v libx265 -preset ultrafast -c:a libopus"},
+	} {
+		t.Run(fmt.Sprint(tt), func(t *testing.T) {
+			t.Parallel()
+			ffmpeg := gatewaytest.FFmpegs(t)[tt.ffmpeg]
+			n := startNode(t, ffmpeg)
+			api := fixture.RecordingClient{T: t, Node: n}
+			api.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"auto"}`)
+			<-publish(t, n, ffmpeg, tt.protocol, "-t 7 -g 30 "+tt.options).Done()
+			path := "/v1/recordings/" + api.Await("media", fixture.HasMedia)[0].ID
+			fixture.RequestOK(t, n.Node, "POST", path+"/stop", "")
+			api.Await("the end", fixture.AllEnded)
+			file := filepath.Join(t.TempDir(), "recording")
+			fixture.WriteFile(t, file, api.Do(200, "GET", path+"/file", "").Body)
+			offsets := recordingtest.Offsets(t, file)
+			if t.Log(offsets); len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
+				t.Errorf("got beeps %v after their flashes, want at least 5, all within 45 ms", offsets)
+			}
+		})
+	}
+}
+
+func TestE2EEnhancedRTMP(t *testing.T) {
+	b, ffmpeg := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), gatewaytest.FFmpegs(t)[1]
+	for codec, options := range map[string]string{"VP9": "libvpx-vp9 -deadline realtime", "AV1": "libaom-av1 -usage realtime"} {
+		t.Run(codec, func(t *testing.T) {
+			n := startNode(t, "off")
+			publish(t, n, ffmpeg, "rtmp", "-c:a libopus -g 30 -c:v "+options+" -cpu-used 8 -lag-in-frames 0")
+			wantPlayback(t, b, n, codec)
+		})
+	}
+}
+
+func TestE2EUnusableVideo(t *testing.T) {
+	for _, protocol := range []string{"rtmp", "srt"} { // the defaults are Sorenson H263 and MPEG-2
+		n := startNode(t, "off")
+		encoder := publish(t, n, gatewaytest.FFmpegs(t)[0], protocol, "-an")
+		gatewaytest.Eventually(t, "ffmpeg has been disconnected", func() bool { return !encoder.Running() })
+		if ended := n.Sessions().ListEnded(); len(ended) != 1 || ended[0].Cause != "video-codec" {
+			t.Errorf("%s: got %+v, want one session with the cause video-codec", protocol, ended)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package encoders_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/memnet"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+)
+
+// testCluster has three voters. The first owns the room, and the third serves a viewer.
+type testCluster struct {
+	fixture.Room
+	nodes  []fixture.Node
+	hosts  []*memnet.Host
+	viewer *gatewaytest.Viewer
+}
+
+func rtmpAddress(node string) string { return "127.0.0.1:193" + node[1:] }
+
+func startCluster(t *testing.T) (c testCluster) {
+	t.Helper()
+	c.nodes = fixture.StartNodes(t, 3, fixture.WithKeys(t), fixture.WithRelayAlways, func(cfg *gateway.Config) {
+		host := sim.Network(t).Host(cfg.Node, 2*time.Millisecond)
+		c.hosts, cfg.Env, cfg.RTMP = append(c.hosts, host), &env.Env{Network: host}, rtmpAddress(cfg.Node)
+	})
+	c.Room = fixture.Room{T: t, Node: c.nodes[0]}
+	gatewaytest.Eventually(t, "three voters", func() bool { return len(c.Node.Registry().Status().Voters) == 3 })
+	c.Node.CreateRoom(t, admin, fixture.DemoRoomJSON)
+	c.Call("", "DELETE", c.Offer("", "/whep/demo", viewer), viewer, "")
+	time.Sleep(time.Second)
+	c.viewer = watch(t, c.nodes[2], "H264")
+	return c
+}
+
+func (c testCluster) publish(t *testing.T, entry fixture.Node, key string) encoder {
+	t.Helper()
+	e := publish(t, entry, key, opus, h264)
+	e.wantConnected(t, 3*time.Second, true)
+	received(t, c.viewer)
+	return e
+}
+
+// eachEntry runs a test with the encoder at the room's owner, and at another node.
+func eachEntry(t *testing.T, test func(t *testing.T, c testCluster, entry fixture.Node)) {
+	t.Helper()
+	for i, name := range []string{"local", "forwarded"} {
+		t.Run(name, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				c := startCluster(t)
+				test(t, c, c.nodes[i])
+			})
+		})
+	}
+}
+
+func TestOwnerDrains(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c := startCluster(t)
+		e := c.publish(t, c.nodes[1], c.StreamKey().Secret)
+		c.Set(`{"locked":true}`)
+		c.Call("", "POST", "/v1/nodes/self/drain", admin, `{"deadline":"2m"}`)
+		e.wantConnected(t, 10*time.Second, true)
+		c.WantText(c.Call("", "GET", "/v1/nodes/self/drain", admin, ""), `"drained"`)
+		wantEveryFrame(t, c.viewer)
+	})
+}
+
+func TestRoomMoves(t *testing.T) {
+	t.Parallel()
+	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
+		e := c.publish(t, entry, c.StreamKey().Secret)
+		for _, to := range []fixture.Node{c.nodes[1], c.nodes[2], c.nodes[0]} {
+			c.Call("", "POST", "/v1/rooms/demo/move", admin, `{"to":"`+to.Registry().Self().Node+`"}`)
+			e.wantConnected(t, 8*time.Second, true)
+			to.SessionOf(t, "publisher")
+			wantEveryFrame(t, c.viewer)
+		}
+	})
+}
+
+func TestOwnerFails(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"crash", "partition"} {
+		t.Run(fault, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				c := startCluster(t)
+				e := c.publish(t, c.nodes[1], c.StreamKey().Secret)
+				time.Sleep(time.Second)
+				if fault == "crash" {
+					c.hosts[0].Crash()
+				} else {
+					defer sim.Network(t).Partition(c.hosts[0])()
+				}
+				e.wantConnected(t, 15*time.Second, true)
+				if _, pause := received(t, c.viewer); pause > 3*time.Second+gop*frameTime {
+					t.Errorf("got a pause of %v, want at most 3 s and a keyframe interval", pause)
+				}
+			})
+		})
+	}
+}
+
+func TestEntryDrains(t *testing.T) {
+	t.Parallel()
+	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
+		key := c.StreamKey().Secret
+		e := c.publish(t, entry, key)
+		fixture.Room{T: t, Node: entry}.Call("", "POST", "/v1/nodes/self/drain", admin, `{"deadline":"15s"}`)
+		e.wantConnected(t, 9*time.Second, true)
+		wantEveryFrame(t, c.viewer)
+		if _, err := connect(t, entry, key, nil, h264); err == nil {
+			t.Error("a draining node accepted an encoder")
+		}
+		e.wantConnected(t, 2*time.Second, false)
+	})
+}
+
+func TestEntryIsCutOff(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c := startCluster(t)
+		e := c.publish(t, c.nodes[1], c.StreamKey().Secret)
+		session := c.Node.SessionOf(t, "publisher")
+		defer sim.Network(t).Partition(c.hosts[1])()
+		e.wantConnected(t, 30*time.Second, false)
+		c.AwaitCause(session, "node-lost")
+	})
+}
