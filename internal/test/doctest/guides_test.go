@@ -16,6 +16,9 @@ import (
 
 const demo = local + "/v1/rooms/demo"
 
+// debianFFmpeg makes the rest of a script use the distribution's ffmpeg.
+const debianFFmpeg = "PATH=" + systemPath + "\n"
+
 func TestManualREADME(t *testing.T) {
 	p := openPage(t, "README.md")
 	p.skip("go test", "it would run this test")
@@ -30,7 +33,7 @@ func TestManualREADME(t *testing.T) {
 	p.env = append(p.env, "GOCACHE="+v[1], "GOMODCACHE="+v[2], "GOFLAGS="+v[3], "GOROOT="+v[0], "CHECKOUT="+gatewaytest.Root(t))
 	node := p.node(`PATH=$GOROOT/bin:${PATH#*:}; export SLUICE_DATA=$HOME/data; go telemetry off; cd "$CHECKOUT"` + "\n" + p.take("sh", "go run"))
 
-	publish := p.take("sh", "ffmpeg")
+	publish := debianFFmpeg + p.take("sh", "ffmpeg")
 	ffmpeg := p.spawn(publish)
 	p.awaitLive(demo, "", "H264", "opus")
 	p.offer(201, local+"/whep/demo", "")
@@ -42,9 +45,27 @@ func TestManualREADME(t *testing.T) {
 
 	key := strings.Fields(p.serve("--public-rooms").output())[0]
 	p.offer(401, local+"/whip/demo", "")
-	p.spawn(strings.Replace(publish, "-f whip", "-f whip -authorization "+key, 1))
+	p.spawn(strings.Replace(publish, "/demo", "/demo/"+key, 1))
 	p.awaitLive(demo, key, "H264", "opus")
 	p.offer(201, local+"/whep/demo", "")
+}
+
+func TestManualEncoders(t *testing.T) {
+	p := openPage(t, "docs/encoders.md")
+	p.sh("ffmpeg -f lavfi -i testsrc2=size=160x90:rate=30:duration=2 -f lavfi -i sine=duration=2 -c:v libx264 -c:a aac input.mp4")
+	p.serve("--srt")
+	rtmp, srt := p.take("sh", "rtmp://"), p.take("sh", "srt://")
+	for _, c := range []struct{ command, room, rest, publication string }{
+		{rtmp, "plain", "", "main"},
+		{rtmp, "path", "/stage/key", "stage"},
+		{rtmp, "query", "/stage?token=key", "stage"},
+		{srt, "srt", "", "main"},
+	} {
+		ffmpeg, room := p.spawn(debianFFmpeg+strings.Replace(c.command, "demo", c.room+c.rest, 1)), local+"/v1/rooms/"+c.room
+		p.awaitLive(room, "", "H264", "opus")
+		p.awaitBody(room+"/publications", "", `"`+c.publication+`"`)
+		ffmpeg.stop()
+	}
 }
 
 func TestManualOBS(t *testing.T) {
