@@ -86,7 +86,7 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 	if before, query, ok := strings.Cut(text, "?"); ok && strings.HasPrefix(strings.ToLower(text), "srt:") {
 		text = before + "?" + strings.ReplaceAll(query, "#", "%23")
 	}
-	if u, err = url.Parse(text); err != nil || strings.ContainsAny(text, "# ") {
+	if u, err = url.Parse(text); err != nil || strings.ContainsAny(text, "# ") || splitsPassword(u) {
 		return nil, "", problem.Newf("invalid-url", "url is malformed. Percent-encode special characters, or send the password as secret.")
 	}
 	port, known := k.schemes()[u.Scheme]
@@ -105,4 +105,11 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 		return nil, "", problem.InvalidField("secret, the passphrase of SRT, must have %d to %d bytes.", minPassphrase, maxPassphrase)
 	}
 	return u, net.JoinHostPort(u.Hostname(), port), nil
+}
+
+// splitsPassword reports whether an unescaped / or ? in a camera's password seems to have ended
+// the authority. Part of the password would then be shown, and resolved, as the host or the port.
+// An @ after an IP address or a dotted name is accepted: some cameras take passwords in the path.
+func splitsPassword(u *url.URL) bool {
+	return strings.HasPrefix(u.Scheme, "rtsp") && strings.Contains(u.RequestURI(), "@") && !strings.ContainsAny(u.Hostname(), ".:")
 }
