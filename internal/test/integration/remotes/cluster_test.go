@@ -202,6 +202,17 @@ func TestOnDemandHLS(t *testing.T) {
 	})
 }
 
+func TestRefusedRequestStartsNothing(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, c := startCamera(t, camera.Config{}), startCluster(t)
+		send(t, c.nodes[0], "PATCH", room, `{"hls":false}`, 200)
+		send(t, c.nodes[0], "PUT", source, onDemand, 201)
+		fixture.HLSGet(t, c.nodes[0], "hls-off", "/hls/yard/index.m3u8")
+		wantConnections(t, cam, time.Second, 0, 0)
+	})
+}
+
 func TestOnDemandRecording(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
