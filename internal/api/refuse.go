@@ -2,9 +2,9 @@ package api
 
 import (
 	"cmp"
+	"net/http"
 	"net/netip"
 
-	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/session"
@@ -23,11 +23,11 @@ func (s *Server) Refuse(protocol string, role session.Role, room string, from ne
 	if t.Name != "not-live" && s.logRate.Allow() {
 		log = s.cfg.Log.Info
 	}
-	switch {
-	case t.Name == "unauthorized": // a client that omits the room sends its key in that place
-		room, detail = "", "Name the room and then the stream key."
-	case !name.Valid(room):
-		room = ""
+	if t.Name == "unauthorized" {
+		detail = "Name the room and then the stream key."
+	}
+	if _, created := s.cfg.Node.Registry.Room(room); !created && t.Status != http.StatusConflict {
+		room = "" // a client that omits the room sends its key in that place
 	}
 	log("session refused", "protocol", protocol, "room", room, "status", t.Status, "problem", t.Name, "err", err)
 	return t.Status, t.Title + " " + cmp.Or(detail, t.Remedy)

@@ -39,8 +39,8 @@ func copyFrames(ctx context.Context, r bridge.Reader, paced bool, write func(bri
 		}
 		now := time.Now()
 		times.place(&f, now)
-		// An encoder whose clock is a little fast must not fall ever further behind.
-		if wait := (f.DTS-origin)/200*199 - maxLead - now.Sub(began); paced && wait > 0 {
+		// An encoder whose clock is up to 0.2 % fast must not fall ever further behind.
+		if wait := (f.DTS-origin)/1000*998 - maxLead - now.Sub(began); paced && wait > 0 {
 			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
 		}
 		write(f)

@@ -33,6 +33,24 @@ func TestTimelineClosesJumps(t *testing.T) {
 	}
 }
 
+func TestTimelineWithLateAudio(t *testing.T) {
+	const step, lag = 20 * time.Millisecond, 300 * time.Millisecond
+	for jump := 500 * time.Millisecond; jump < 2*time.Second; jump += 30 * time.Millisecond {
+		var l timeline
+		for at, start := lag, time.Now(); at < 3*time.Second; at += step {
+			for i, dts := range []time.Duration{at, at - lag} {
+				if dts >= time.Second {
+					dts += jump
+				}
+				l.place(&bridge.Frame{Format: &bridge.Format{Video: i == 0}, DTS: dts}, start.Add(at))
+			}
+		}
+		if l.audio.offset != l.video.offset {
+			t.Errorf("after a jump of %v, the tracks are %v apart", jump, l.audio.offset-l.video.offset)
+		}
+	}
+}
+
 func TestTimelineKeepsPauses(t *testing.T) {
 	var l timeline
 	start := time.Now()
@@ -57,6 +75,7 @@ func TestParameterSets(t *testing.T) {
 	sps, newSPS := []byte{0x67, 0x42, 0xe0, 0x1f, 0xda}, []byte{0x67, 0x42, 0xe0, 0x28, 0xda}
 	pps, secondPPS, idr, slice, delimiter := []byte{0x68, 0xce}, []byte{0x68, 0x53}, []byte{0x65, 1}, []byte{0x41, 1}, []byte{9, 0xf0}
 	format := &bridge.Format{Video: true, Codec: frames.H264, ParameterSets: [][]byte{pps, sps}}
+	recovery := []byte{6, 6, 1, 0xc4, 0x80}
 	var p parameterSets
 	for i, tt := range []struct {
 		format   *bridge.Format
@@ -65,15 +84,18 @@ func TestParameterSets(t *testing.T) {
 		{format, accessUnit(delimiter, idr), accessUnit(sps, pps, idr)},
 		{format, accessUnit(slice), accessUnit(slice)},
 		{format, accessUnit(newSPS, secondPPS), nil},
+		{format, accessUnit(slice), accessUnit(newSPS, pps, secondPPS, slice)},
 		{format, accessUnit(pps, idr), accessUnit(newSPS, pps, secondPPS, idr)},
 		{new(*format), accessUnit(idr), accessUnit(sps, pps, idr)},
+		{format, accessUnit(bytes.Join([][]byte{newSPS, pps, idr}, []byte{0, 0, 0, 1})), accessUnit(newSPS, pps, idr)},
+		{format, accessUnit(recovery, slice), accessUnit(newSPS, pps, recovery, slice)},
 	} {
 		f := bridge.Frame{Format: tt.format, Data: tt.in, Key: true}
 		if err := p.complete(&f); err != nil || !bytes.Equal(f.Data, tt.want) || f.Key != bytes.HasSuffix(tt.want, idr) {
 			t.Errorf("frame %d: got %x, key %t and %v, want %x", i, f.Data, f.Key, err, tt.want)
 		}
 	}
-	for _, data := range [][]byte{{0, 0, 0, 9, 1}, accessUnit(bytes.Repeat(sps, maxSetSize)), bytes.Repeat(accessUnit(slice), 10000)} {
+	for _, data := range [][]byte{{0, 0, 0, 9, 1}, accessUnit(bytes.Repeat(sps, maxSetSize)), bytes.Repeat(accessUnit(slice), 10000), accessUnit(bytes.Repeat([]byte{0, 0, 1, 0x41}, 10000))} {
 		if err := p.complete(&bridge.Frame{Format: format, Data: data}); err == nil {
 			t.Errorf("%.12x: got no error", data)
 		}
@@ -91,7 +113,7 @@ func FuzzFrame(f *testing.F) {
 		if new(parameterSets).complete(&frame) != nil || len(frame.Data) == 0 {
 			return
 		}
-		if len(frame.Data) > len(data) {
+		if len(frame.Data) > 2*len(data) {
 			t.Fatalf("got %d bytes from %d", len(frame.Data), len(data))
 		}
 		capability, _ := frameio.Capability(frame.Format.Codec)

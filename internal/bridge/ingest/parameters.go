@@ -23,6 +23,7 @@ var errParameterSets = errors.New("more than 64 parameter sets, or one of more t
 type parameterSets struct {
 	format *bridge.Format
 	sets   []parameterSet // in the order that a decoder needs
+	due    bool           // the next picture gets the sets
 }
 
 type parameterSet struct {
@@ -37,6 +38,7 @@ const (
 	roleOther nalRole = iota
 	roleSlice
 	roleKeySlice
+	roleRecovery // the picture is what an open GOP has in place of a keyframe
 	roleSet
 	roleUnwanted // delimiters, filler, and the types that RTP uses for itself
 )
@@ -51,6 +53,8 @@ func classify(codec string, nal []byte) (nalType byte, role nalRole) {
 			role = roleSlice
 		case nalType == 5:
 			role = roleKeySlice
+		case nalType == 6 && bitstream.RecoveryPoint(nal):
+			role = roleRecovery
 		case nalType == 7, nalType == 8:
 			role = roleSet
 		}
@@ -86,8 +90,7 @@ func (p *parameterSets) completeAccessUnit(f *bridge.Frame) error {
 	if err != nil {
 		return err
 	}
-	changed := f.Format != p.format
-	if changed {
+	if f.Format != p.format {
 		if p.format == nil || p.format.Codec != f.Format.Codec || len(f.Format.ParameterSets) > 0 {
 			p.sets = nil
 		}
@@ -104,12 +107,14 @@ func (p *parameterSets) completeAccessUnit(f *bridge.Frame) error {
 		}
 		return role == roleSet || role == roleUnwanted
 	})
+	p.due = p.due || has[roleKeySlice] || has[roleRecovery] || has[roleSet]
 	switch f.Key = has[roleKeySlice]; {
 	case !f.Key && !has[roleSlice]:
 		f.Data = nil
-	case f.Key || has[roleSet] || has[roleUnwanted]:
+	case p.due || has[roleUnwanted]:
 		f.Data = make([]byte, 0, len(f.Data)+256)
-		if f.Key || has[roleSet] {
+		if p.due {
+			p.due = false
 			for _, s := range p.sets {
 				f.Data = appendNAL(f.Data, s.nal)
 			}

@@ -86,9 +86,9 @@ func (s *Service) Serve(ctx context.Context, e bridge.Encoder) {
 	st := &stream{service: s, request: r, cancel: cancel, switched: make(chan struct{}, 1)}
 	err := problem.New("stopping")
 	if s.enter(st) {
-		defer s.serving.Done()
-		defer s.locked(func() { delete(s.streams, st) })
 		err = st.run(ctx, e)
+		s.locked(func() { delete(s.streams, st) })
+		s.serving.Done()
 	}
 	if errors.Is(err, context.Canceled) {
 		err = problem.New("stopping")

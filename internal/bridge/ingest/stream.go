@@ -48,7 +48,10 @@ type stream struct {
 	cancel    context.CancelFunc
 	forwarded atomic.Bool
 	switched  chan struct{} // signaled when previous gets no more frames; capacity 1
-	node      string        // of current; only run's goroutine uses it
+
+	// Only run's goroutine uses these.
+	node   string // of current
+	kicked bool
 
 	mu       sync.Mutex // guards the fields below; only run's goroutine changes the sinks
 	current  sink       // nil while the stream resumes
@@ -177,7 +180,10 @@ func (st *stream) drop(s *sink, c session.Cause) session.Cause {
 	if old == nil {
 		return c
 	}
-	return old.close(c)
+	if c = old.close(c); c == session.CauseKicked { // whichever of its sessions the moderator saw
+		st.kicked = true
+	}
+	return c
 }
 
 // follow keeps the stream on its room's owner until ctx is done or its session ends for good.
@@ -190,7 +196,7 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 	}
 	var query url.Values // not nil once the current node has asked for a move
 	var nextMove time.Time
-	for {
+	for !st.kicked {
 		var previousEnded <-chan struct{}
 		if st.previous != nil {
 			previousEnded = st.previous.ended()
@@ -201,9 +207,7 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 		case <-st.switched:
 			st.drop(&st.previous, session.CauseReplaced)
 		case <-previousEnded:
-			if c := st.drop(&st.previous, session.CauseReplaced); c == session.CauseKicked {
-				return c
-			}
+			st.drop(&st.previous, session.CauseReplaced)
 		case query = <-st.current.asked():
 		case <-st.current.ended():
 			c := st.drop(&st.current, session.CauseInternal)
@@ -228,12 +232,15 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 			}
 		}
 	}
+	return session.CauseKicked
 }
 
 // resume replaces a session that was lost with its node, and reports whether it has.
 func (st *stream) resume(ctx context.Context) bool {
 	cfg := &st.service.cfg
-	st.drop(&st.previous, session.CauseReplaced)
+	if st.drop(&st.previous, session.CauseReplaced); st.kicked {
+		return false
+	}
 	limited, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	for {

@@ -12,23 +12,19 @@ const (
 	// maxStep is the largest step of a track's times that is not a jump.
 	maxStep = time.Second
 	// maxSkew is how far apart the tracks may begin and still be taken to share a clock.
-	maxSkew = 5 * time.Second
+	maxSkew = 15 * time.Second
 	// minStep separates the frames around a jump.
 	minStep = 20 * time.Millisecond
 )
 
 // timeline makes a stream's times start at origin, and closes their jumps. If both tracks jump,
 // they get the same correction and so stay in sync. A pause in real time is not a jump.
-type timeline struct {
-	audio, video trackTimes
-	// live is the time that the encoder had reached at the instant at, by the least delayed frame.
-	live time.Duration
-	at   time.Time
-}
+type timeline struct{ audio, video trackTimes }
 
 type trackTimes struct {
 	offset  time.Duration // added to the encoder's times
 	last    time.Duration // corrected DTS
+	live    time.Duration // what the encoder had reached by then, judging by the least delayed frame
 	arrived time.Time     // zero before the first frame
 }
 
@@ -38,31 +34,37 @@ func (l *timeline) place(f *bridge.Frame, now time.Time) {
 	if f.Format.Video {
 		own, other = other, own
 	}
-	if l.at.IsZero() {
-		own.offset, own.last, own.arrived = origin-f.DTS, origin, now
-		l.live, l.at = origin, now
-	}
-	elapsed := now.Sub(l.at)
-	l.live, l.at = l.live+elapsed-elapsed/200, now // a little slow, to follow a slow encoder's clock
-	continues := func(offset time.Duration) bool {
-		return f.DTS+offset >= own.last-maxStep && f.DTS+offset <= l.live+maxStep
-	}
 	switch {
-	case own.arrived.IsZero():
-		if own.offset = other.offset; (f.DTS + own.offset - l.live).Abs() > maxSkew {
-			own.offset = l.live - f.DTS
-		}
-	case continues(own.offset):
-	case !other.arrived.IsZero() && continues(other.offset):
-		own.offset = other.offset
+	case !own.arrived.IsZero():
+		own.follow(f.DTS, other, now)
+	case other.arrived.IsZero():
+		own.offset = origin - f.DTS
 	default:
-		own.offset = own.last + max(minStep, now.Sub(own.arrived)) - f.DTS
+		live := other.live + now.Sub(other.arrived)
+		if own.offset = other.offset; (f.DTS + own.offset - live).Abs() > maxSkew {
+			own.offset = live - f.DTS
+		}
 	}
 	if (f.PTS - f.DTS).Abs() > maxSkew {
 		f.PTS = f.DTS
 	}
 	f.PTS, f.DTS = f.PTS+own.offset, f.DTS+own.offset
-	own.last, own.arrived, l.live = f.DTS, now, max(l.live, f.DTS)
+	own.last, own.arrived, own.live = f.DTS, now, max(own.live, f.DTS)
+}
+
+// follow chooses the offset for the track's next frame.
+func (t *trackTimes) follow(dts time.Duration, other *trackTimes, now time.Time) {
+	elapsed := now.Sub(t.arrived)
+	t.live += elapsed - elapsed/200 // a little slow, to follow a slow encoder's clock
+	expected := t.last + max(minStep, elapsed)
+	continues := func(at time.Duration) bool { return at >= t.last-maxStep && at <= max(t.live+maxStep, other.last) }
+	own, shared := dts+t.offset, dts+other.offset
+	switch {
+	case !other.arrived.IsZero() && continues(shared) && (!continues(own) || (shared-t.last).Abs() < (own-t.last).Abs()-maxStep/2):
+		t.offset = other.offset
+	case !continues(own):
+		t.offset = expected - dts
+	}
 }
 
 // ticks converts a time to a clock of the given rate in Hz.

@@ -39,6 +39,9 @@ type tag struct {
 // readEnhanced reads an Enhanced RTMP header after its first byte, which has the packet type.
 // Of several tracks it selects the one with the lowest ID.
 func (t *tag) readEnhanced(packet, multitrack int, codecs map[string]string) {
+	if packet == packetModifier || packet == multitrack { // a small frame must not keep a large message in memory
+		defer func() { t.rest = bytes.Clone(t.rest) }()
+	}
 	for packet == packetModifier {
 		size := t.number(1) + 1
 		if size == 256 {

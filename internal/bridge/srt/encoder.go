@@ -30,7 +30,7 @@ type encoder struct {
 
 func (e *encoder) serve(handle func(bridge.Encoder)) {
 	l := e.listener
-	defer l.remove(e)
+	defer l.remove(e, time.Now())
 	if code, reason := e.check(); code != 0 {
 		e.rejectAndLog(code, reason)
 		return

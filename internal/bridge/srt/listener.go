@@ -186,10 +186,18 @@ func (l *Listener) add(e *encoder) (added, full bool) {
 	return true, false
 }
 
-// remove forgets an encoder after lingerTime.
-func (l *Listener) remove(e *encoder) {
+// remove forgets an encoder after lingerTime. Callers that were refused before they could repeat
+// their handshake may fill only half of the places, so that they cannot keep others out.
+func (l *Listener) remove(e *encoder, asked time.Time) {
+	linger := lingerTime
+	l.mu.Lock()
+	crowded := l.pendingTotal > maxPending/2 || l.pending[ratelimit.Subnet(e.remote.Addr())] > maxPendingPerSubnet/2
+	if e.localID == 0 && crowded && time.Since(asked) < lingerTime/5 {
+		linger = 0
+	}
+	l.mu.Unlock()
 	select {
-	case <-time.After(lingerTime):
+	case <-time.After(linger):
 	case <-l.closed:
 	}
 	l.mu.Lock()

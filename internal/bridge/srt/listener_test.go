@@ -146,6 +146,20 @@ func TestPendingLimits(t *testing.T) {
 	})
 }
 
+func TestRefusedCallersLeaveRoom(t *testing.T) {
+	simulate(t, 1, Config{}, func(s *simulation) {
+		serve(s, s.listener, func(e bridge.Encoder) { e.Refuse(401, "") })
+		var callers sync.WaitGroup
+		for range 2 * maxPendingPerSubnet {
+			callers.Go(func() { _, _ = s.dial(plain) })
+			time.Sleep(time.Millisecond)
+		}
+		if callers.Wait(); s.log.Count("too many") > 0 {
+			s.Error("refused callers kept another one out")
+		}
+	})
+}
+
 func TestEndOfConnection(t *testing.T) {
 	for name, c := range map[string]struct {
 		act         func(*simulation, *writer)

@@ -88,7 +88,7 @@ func TestReadersNameTheFault(t *testing.T) {
 		"not AAC":                  fromFLV(flv(flvTag(flvAudio, 0, []byte{0x2f, 1}))),
 		"without parameter sets":   fromFLV(flv(flvTag(flvVideo, 0, frameHead, prefixed(idr)))),
 		"configuration record":     fromFLV(flv(flvTag(flvVideo, 0, []byte{0x17, flvConfig, 0, 0, 0}, avcC[:10]))),
-		"truncated H264":           fromFLV(flv(configTag, flvTag(flvVideo, 0, frameHead, prefixed(idr)[:5]))),
+		"truncated NAL":            fromFLV(flv(configTag, flvTag(flvVideo, 0, frameHead, prefixed(idr)[:5]))),
 		"no IVF header":            fromIVF(videoFLV),
 		"read IVF: unexpected EOF": fromIVF(videoIVF[:len(videoIVF)-3]),
 		"4294967295 bytes":         fromIVF(slices.Concat(ivfHead, bytes.Repeat([]byte{0xff}, 12))),

@@ -1,6 +1,7 @@
 package frameio
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -38,12 +39,18 @@ func SplitNALs(data []byte) (nals [][]byte, err error) {
 		if len(data) < 4 || uint64(binary.BigEndian.Uint32(data)) > uint64(len(data)-4) {
 			return nil, errors.New("truncated NAL unit")
 		}
-		if len(nals) == maxNALs {
-			return nil, fmt.Errorf("more than %d NAL units in a frame", maxNALs)
-		}
 		end := 4 + int(binary.BigEndian.Uint32(data))
-		if end > 4 {
-			nals = append(nals, data[4:end])
+		for rest := data[4:end]; len(rest) > 0; { // some encoders put several, with start codes, under one length
+			nal, after, more := bytes.Cut(rest, []byte{0, 0, 1})
+			if rest = after; more {
+				nal = bytes.TrimRight(nal, "\x00")
+			}
+			if len(nal) > 0 {
+				nals = append(nals, nal)
+			}
+			if len(nals) > maxNALs {
+				return nil, fmt.Errorf("more than %d NAL units in a frame", maxNALs)
+			}
 		}
 		data = data[end:]
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
-// streamKeyPrefix starts every secret, which continues with ROOM_RANDOM. It names the room
+// StreamKeyPrefix starts every secret, which continues with ROOM_RANDOM. It names the room
 // because a request to a session URL does not.
-const streamKeyPrefix = "sluicekey_"
+const StreamKeyPrefix = "sluicekey_"
 
 var (
 	errNoStreamKey = &problem.Error{Type: "invalid-token", Detail: "The stream key is wrong or was deleted."}
@@ -64,7 +64,7 @@ func (s *StreamKeys) Create(ctx context.Context, creator Principal, room, label 
 	if err := s.storage.CheckSettings(creator, room); err != nil {
 		return key, "", err
 	}
-	secret = streamKeyPrefix + room + "_" + rand.Text()
+	secret = StreamKeyPrefix + room + "_" + rand.Text()
 	key = streamKeyOf(secret)
 	key.Name, key.Creator, key.Created = label, creator.Identity, time.Now().UTC()
 	value, err := json.Marshal(key)
@@ -108,11 +108,11 @@ func decodeStreamKey(item cluster.Item, found bool) (key StreamKey, ok bool) {
 }
 
 // isStreamKey reports whether the token is meant as a stream key, even if it is mistyped.
-func (c Credentials) isStreamKey() bool { return strings.HasPrefix(c.Token, streamKeyPrefix) }
+func (c Credentials) isStreamKey() bool { return strings.HasPrefix(c.Token, StreamKeyPrefix) }
 
 // roomOfStreamKey returns the room that a secret names.
 func roomOfStreamKey(secret string) (room string, ok bool) {
-	rest, ok := strings.CutPrefix(secret, streamKeyPrefix)
+	rest, ok := strings.CutPrefix(secret, StreamKeyPrefix)
 	room = rest[:max(0, strings.LastIndexByte(rest, '_'))]
 	return room, ok && name.Valid(room)
 }

@@ -12,10 +12,10 @@ func FuzzRoomOfStreamKey(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if room, ok := roomOfStreamKey(streamKeyPrefix + text); ok && !strings.HasPrefix(text, room+"_") {
+		if room, ok := roomOfStreamKey(StreamKeyPrefix + text); ok && !strings.HasPrefix(text, room+"_") {
 			t.Errorf("%q names the room %q", text, room)
 		}
-		if room, ok := roomOfStreamKey(streamKeyPrefix + text + "_X"); room != text || ok != name.Valid(text) {
+		if room, ok := roomOfStreamKey(StreamKeyPrefix + text + "_X"); room != text || ok != name.Valid(text) {
 			t.Errorf("got %q, %t, want the room %q", room, ok, text)
 		}
 	})

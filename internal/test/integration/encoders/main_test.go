@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,7 +38,7 @@ var (
 	h264 = &bridge.Format{Video: true, Codec: frames.H264, ParameterSets: [][]byte{{0x67, 0x42, 0xe0, 0x1f, 0xda, 0x0a, 0x36, 0x40}, {0x68, 0xce, 0x3c, 0x80}}}
 )
 
-// connect asks to publish in the room "demo" by RTMP.
+// connect asks to publish in the room "demo" by RTMP. key may begin with a publication and a slash.
 func connect(t *testing.T, n fixture.Node, key string, audio, video *bridge.Format) (bridge.Writer, error) {
 	t.Helper()
 	room := fixture.Decode[struct{ URLs map[string]string }](t, n.DoJSON(t, "GET", "/v1/rooms/demo", admin, ""))
@@ -47,6 +48,9 @@ func connect(t *testing.T, n fixture.Node, key string, audio, video *bridge.Form
 	}
 	if owner, _ := n.Registry().Owner("demo"); owner.Node != "" { // the owner has described the room
 		to.Host = rtmpAddress(n.Registry().Self().Node)
+	}
+	if publication, rest, ok := strings.Cut(key, "/"); ok {
+		to, key = to.JoinPath(publication), rest
 	}
 	allow, _ := dial.ParseAllow([]string{"127.0.0.1"})
 	w, err := rtmp.Push(t.Context(), dial.New(dial.Config{Allow: allow, Env: sim.ClientEnv(t)}), bridge.Remote{URL: to, Secret: key}, audio, video)

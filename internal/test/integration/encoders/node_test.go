@@ -104,6 +104,7 @@ func TestRefusals(t *testing.T) {
 		c.Set(`{"e2ee":false}`)
 		e := c.publish(t, entry, c.StreamKey().Secret)
 		refuse("wrong-key", "invalid-token", true)
+		refuse(c.StreamKey().Secret+"/publish-key", "not-found", false)
 		refuse(viewer, "insufficient-scope", true)
 		refuse(c.StreamKey().Secret, "publication-busy", false)
 		c.Set(`{"locked":true}`)
