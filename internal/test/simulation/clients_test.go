@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"context"
-	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/pion/webrtc/v4/pkg/media"
 
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
@@ -20,6 +23,7 @@ import (
 const (
 	frameInterval    = 100 * time.Millisecond
 	keyframeInterval = 5 // frames
+	stampSize        = 19
 )
 
 var vp8 = webrtc.RTPCodecParameters{PayloadType: 96, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}}
@@ -43,7 +47,8 @@ func (w *world) newClient() (*client, context.Context, *webrtc.API) {
 	c := &client{cancel: cancel}
 	w.Cleanup(c.close)
 	var engine webrtc.MediaEngine
-	if err := engine.RegisterCodec(vp8, webrtc.RTPCodecTypeVideo); err != nil {
+	h264 := fixture.CodecNamed(w.T, "H264").Parameters
+	if err := errors.Join(engine.RegisterCodec(vp8, webrtc.RTPCodecTypeVideo), engine.RegisterCodec(h264, webrtc.RTPCodecTypeVideo)); err != nil {
 		w.Fatal(err)
 	}
 	return c, ctx, webrtc.NewAPI(webrtc.WithSettingEngine(sim.Settings(w.T)), webrtc.WithMediaEngine(&engine), webrtc.WithInterceptorRegistry(&interceptor.Registry{}))
@@ -59,8 +64,11 @@ func frame(n int) []byte {
 	if n%keyframeInterval == 0 {
 		header = []byte{0x10, 0, 0, 0x9d, 0x01, 0x2a, 160, 0, 90, 0}
 	}
-	return binary.BigEndian.AppendUint64(header, uint64(time.Now().UnixNano()))
+	return stamp(header)
 }
+
+// stamp appends the time as text, which has no H264 start code.
+func stamp(b []byte) []byte { return fmt.Appendf(b, "%0*d", stampSize, time.Now().UnixNano()) }
 
 func (w *world) startPublisher(name, room, token string) *client {
 	c, ctx, pion := w.newClient()
@@ -96,8 +104,8 @@ func (w *world) startViewer(name, room, token string) *client {
 		return pc, err
 	}
 	read := func(_ *webrtc.TrackRemote, p *rtp.Packet) {
-		if size := len(p.Payload); size >= 8 {
-			c.newest.Store(max(c.newest.Load(), int64(binary.BigEndian.Uint64(p.Payload[size-8:]))))
+		if sent, err := strconv.ParseInt(string(p.Payload[max(0, len(p.Payload)-stampSize):]), 10, 64); err == nil {
+			c.newest.Store(max(c.newest.Load(), sent))
 		}
 	}
 	endpoint := &whep.Client{URL: publicURL + "/whep/" + room, Token: token, HTTP: w.machines.balancer(w.random.Uint64())}

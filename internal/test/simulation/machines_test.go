@@ -56,6 +56,7 @@ func startMachines(t *testing.T, relay, keyFile string) *machines {
 	for i, address := range cfg.Join {
 		cfg.Node, cfg.Cluster, cfg.Data = fmt.Sprint("n", i+1), address, t.TempDir()
 		cfg.HTTP, cfg.Media = fmt.Sprint("127.0.0.1:", 8001+i), fmt.Sprint("127.0.0.1:", 9001+i)
+		cfg.RTMP = cfg.HTTP
 		ms.all = append(ms.all, &machine{name: cfg.Node, cfg: cfg})
 	}
 	ms.boot(ms.all...)

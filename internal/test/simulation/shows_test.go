@@ -37,7 +37,7 @@ func (w *world) publish() {
 	if s := pick(w, w.shows...); s.publisher == nil {
 		name := w.newName("publisher")
 		w.note("%s publishes to %s", name, s.room)
-		s.publisher = w.startPublisher(name, s.room, w.api.mint(name, auth.Publish))
+		s.publisher = pick(w, w.startPublisher, w.startEncoder)(name, s.room, w.api.mint(name, auth.Publish))
 	}
 }
 
