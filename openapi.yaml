@@ -2885,10 +2885,10 @@ components:
           description: Why the session ended, or its current problem; null if healthy. `/problems/{cause}` explains each cause.
           enum: [
             offer-unanswered, no-ice, address-private, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
-            fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-keyframe, b-frames, hidden-frames, profile-differs, not-live,
-            codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
+            fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-keyframe, b-frames, hidden-frames, profile-differs,
+            audio-codec, video-codec, stream-malformed, not-live, codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
             closed-by-peer, deleted, replaced, publication-busy, room-ended, kicked, token-expired, token-revoked, too-many-streams, drained, superseded, node-lost, internal,
-            audio-codec, video-codec, stream-malformed, null]
+            null]
         advice:
           type: [object, "null"]
           description: Advice for `cause`; null if healthy.
