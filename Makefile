@@ -23,7 +23,7 @@ ALL_TAGS := e2e,long,bench,chart,coturn,shots
 # Packages with files that ALL_TAGS excludes.
 NEGATED = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir='.?*' '^//go:build.*!(e2e|long)' .)))
 # make fuzz gives ten minutes each to the parsers of network input and to RTP rewriting.
-FUZZ_LONG := ^Fuzz(Offer|Answer|Fragment|Receive|Check|LikePion|Feedback|Inbound|Track|ParseRTP|Numbering|Header|Rewrite|Token|Claims|PacketConn|Targets|Decode|ProxyHeader|Frames|Headers)$$=10m
+FUZZ_LONG := ^Fuzz(Offer|Answer|Fragment|Receive|Check|LikePion|Feedback|Inbound|Track|ParseRTP|Numbering|Header|Rewrite|Token|Claims|PacketConn|Targets|Decode|ProxyHeader|Frames|Headers|Handshake|AMF|Chunks|Tags|Responses|Datagram|Demuxer|Tables|Audio|Depacketizer|Request|Pull)$$=10m
 FUZZTIME ?= 10s
 
 # The stages. -only-tag is an option of scripts/testsum.
