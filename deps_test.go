@@ -48,7 +48,7 @@ var mayImport = map[string][]string{
 	"internal/base/flagvalue":         {"github.com/alecthomas/kong"},
 	"internal/base/protect":           {"github.com/pion"},
 	"internal/base/udp":               {"golang.org/x/sys"},
-	"internal/bridge/ingest":          {"github.com/bluenviron/mediacommon", "github.com/pion"},
+	"internal/bridge/ingest":          {"sfu/bitstream", "github.com/bluenviron/mediacommon", "github.com/pion"},
 	"internal/bridge/rtc":             {"egress", "github.com/pion", "golang.org/x/time"},
 	"internal/bridge/restream":        {"github.com/bluenviron/mediacommon"},
 	"internal/bridge/srt":             {"github.com/bluenviron/mediacommon", "github.com/datarhei/gosrt", "golang.org/x/time"},
