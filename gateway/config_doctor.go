@@ -98,13 +98,17 @@ func (c *Config) listenPorts(host, media string) []doctor.Port {
 		if listenHost == "" {
 			listenHost = host
 		}
+		spare := setting == "turn" && address == defaultTURN || setting == "rtmp" && c.RTMP == autoRTMP
 		for _, network := range networks {
-			list = append(list, doctor.Port{Setting: setting, Network: network, Address: net.JoinHostPort(listenHost, strconv.Itoa(int(port))), Spare: address == defaultTURN})
+			list = append(list, doctor.Port{Setting: setting, Network: network, Address: net.JoinHostPort(listenHost, strconv.Itoa(int(port))), Spare: spare})
 		}
 	}
 	add("turn", c.TURN, "udp", "tcp")
 	add("turn-tls", c.TURNTLS, "tcp")
 	add("http-redirect", c.HTTPRedirect, "tcp")
+	add("rtmp", c.rtmpAddress(), "tcp")
+	add("srt", c.SRT, "udp")
+	add("rtsp", c.RTSP, "tcp")
 	return list
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"time"
 
@@ -45,17 +44,17 @@ func (c *Config) checkListener(address string) error {
 	return err
 }
 
-// rtmpAddress returns the address for RTMP, or "" for none.
-func (c *Config) rtmpAddress(http net.Addr) string {
+// rtmpAddress returns --rtmp with auto resolved. The host may be missing.
+func (c *Config) rtmpAddress() string {
 	switch host, port, _ := splitAddress(c.HTTP); {
 	case c.RTMP != autoRTMP:
-		return withDefaultHost(c.RTMP, http)
+		return c.RTMP
 	case !httpx.IsLoopback(host):
 		return ""
 	case port == 0: // such a node takes no fixed port
-		return withDefaultHost(":0", http)
+		return ":0"
 	}
-	return withDefaultHost(":1935", http)
+	return ":1935"
 }
 
 func (c *Config) audioBitrate() (int, error) {

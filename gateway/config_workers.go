@@ -45,7 +45,7 @@ func (c *Config) examineFFmpeg(ctx context.Context) []doctor.Result {
 	if c.expectsFFmpeg() {
 		failure = doctor.Fault
 	} else if _, err := tool.Path(); err != nil {
-		return []doctor.Result{{Verdict: doctor.OK, Seen: "not in use, so this node has no transcoding, AAC, mixes or thumbnails"}}
+		return []doctor.Result{{Verdict: doctor.OK, Seen: "not in use, so this node has no transcoding, AAC, mixes or thumbnails, and cannot convert audio from RTMP and SRT"}}
 	}
 	info, err := tool.Probe(ctx)
 	if err != nil {

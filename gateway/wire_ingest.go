@@ -35,7 +35,7 @@ func openIngest(g *Gateway) (feature, error) {
 
 // openRTMP opens the port for RTMP and RTMPS.
 func openRTMP(g *Gateway) (feature, error) {
-	address := g.cfg.rtmpAddress(g.http.Addr())
+	address := withDefaultHost(g.cfg.rtmpAddress(), g.http.Addr())
 	if address == "" {
 		return feature{}, nil
 	}

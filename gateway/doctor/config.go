@@ -94,7 +94,7 @@ func (p *Port) evaluate(err error, nodeRunning bool) Result {
 			list = "ss -lnup"
 		}
 		if p.Spare {
-			return warning("set --turn to another port or to off", "another process uses the port; the node runs without it")
+			return warning("set --"+p.Setting+" to another port or to off", "another process uses the port; the node runs without it")
 		}
 		return fault(fmt.Sprintf("find the process with %s 'sport = :%s' and stop it, or set --%s to another port", list, port, p.Setting),
 			"another process uses the port")

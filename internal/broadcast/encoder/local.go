@@ -132,6 +132,9 @@ func Missing(info ffmpeg.Info) (list []string) {
 	if !info.HasEncoder("aac") {
 		list = append(list, "the AAC encoder")
 	}
+	if !info.HasDecoder("aac") || !info.HasEncoder("libopus") {
+		list = append(list, "the AAC decoder or libopus, for audio from RTMP and SRT")
+	}
 	for _, codec := range slices.Sorted(maps.Keys(decoders)) {
 		if !slices.ContainsFunc(decoders[codec], info.HasDecoder) {
 			list = append(list, "a decoder for "+codec)
