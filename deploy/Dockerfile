@@ -55,7 +55,7 @@ ENTRYPOINT ["/usr/local/bin/sluice"]
 FROM debian:13-slim AS debian-ffmpeg
 RUN apt-get update && apt-get install -y --no-install-recommends ffmpeg && rm -rf /var/lib/apt/lists/*
 
-# The same image with Debian and its ffmpeg, for transcoding, AAC in HLS, mixes and thumbnails.
+# The same image with Debian and its ffmpeg, for transcoding, AAC in HLS, audio from RTMP and SRT, mixes and thumbnails.
 FROM minimal AS ffmpeg
 COPY --from=debian-ffmpeg / /
 

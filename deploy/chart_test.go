@@ -148,6 +148,7 @@ var chartVariants = map[string]string{
 	"one-node":     "{replicas: 1, drainSeconds: 0, config: {turn: off}}",
 	"host-network": "{media: {expose: hostNetwork}, open: true, tlsSecret: cert, turnTLS: {enabled: true}}",
 	"shared-port":  "{tlsSecret: cert, turnTLS: {enabled: true, port: 443}, service: {port: 443}, nodeURL: 'https://$(POD_NAME).example.org'}",
+	"protocols":    "{rtmp: {enabled: true}, srt: {enabled: true, port: 9000}, rtsp: {enabled: true, port: null}, config: {srt: ':1'}}",
 	"extras": `
 image: {tag: 20260101}
 url: https://a.example.org
@@ -276,6 +277,23 @@ func TestMediaAddresses(t *testing.T) {
 			if fmt.Sprint(got[name]) != fmt.Sprint(value) {
 				t.Errorf("%s: %s is %v, want %v", expose, name, got[name], value)
 			}
+		}
+	}
+}
+
+func TestChartStreamPorts(t *testing.T) {
+	if got := render(t)["Service sluice"].list("spec.ports"); len(got) != 1 {
+		t.Errorf("got the ports %v by default, want only HTTP", got)
+	}
+	manifests := render(t, valuesFile(t, chartVariants["protocols"]))
+	nodeSettings(t, manifests).expect(t, map[string]any{"rtmp": ":1935", "srt": ":9000", "rtsp": ":8554"})
+	manifests["Service sluice"].list("spec.ports")[3].expect(t, map[string]any{"port": 9000, "targetPort": "srt", "protocol": "UDP"})
+	manifests["NetworkPolicy sluice"].list("spec.ingress[0].ports")[5].expect(t, map[string]any{"port": "srt", "protocol": "UDP"})
+	manifests["StatefulSet sluice"].list("spec.template.spec.containers[0].ports")[7].expect(t, map[string]any{"name": "srt", "containerPort": 9000, "protocol": "UDP"})
+	for _, port := range []string{"8080", "1935"} {
+		_, err := helm(t, "template", chart, "--set=rtmp.enabled=true,rtsp.enabled=true,rtsp.port="+port)
+		if want := "already use port " + port; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

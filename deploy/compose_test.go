@@ -253,3 +253,25 @@ func TestBalancer(t *testing.T) {
 		t.Errorf("got the servers %q, want %q", servers, composeNodes)
 	}
 }
+
+// TestComposeStreamPorts resolves the overrides of docs/compose.md.
+func TestComposeStreamPorts(t *testing.T) {
+	_, section, _ := strings.Cut(readComposeFile(t, "../docs/compose.md"), "## RTMP")
+	overrides := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(section, 2)
+	for i, c := range []struct{ file, service, env string }{
+		{"compose.https.yaml", "sluice", "SLUICE_ACME_DOMAINS=media.example.org\nSLUICE_TOKENS=" + composeToken + " * all"},
+		{"compose.yaml", "node1", ""},
+	} {
+		o, err := composeConfig(t, map[string]string{".env": c.env, "override.yaml": overrides[i][1]}, c.file, "override.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		settings, ports := environment(o, c.service), strings.Join(serviceWords(o, c.service, "ports"), " ")
+		checkEnvironment(t, settings)
+		for name, protocol := range map[string]string{"MEDIA": "udp", "RTMP": "tcp", "SRT": "udp", "RTSP": "tcp"} {
+			if want := fmt.Sprintf("protocol:%s published%s target%[2]s", protocol, settings["SLUICE_"+name]); !strings.Contains(ports, want) {
+				t.Errorf("%s: got the ports %s, want %s", c.file, ports, want)
+			}
+		}
+	}
+}

@@ -50,6 +50,19 @@ turnTLS:
   # If this equals service.port, HTTPS and TURN share the port.
   port: 5349
 
+# Publishing by RTMP and SRT (docs/encoders.md), and playing by RTSP (docs/rtsp.md). Each gets a port in the Service;
+# an Ingress does not carry them. AAC audio needs an image with ffmpeg.
+rtmp:
+  enabled: false
+  # With tlsSecret, this port also accepts RTMPS.
+  port: 1935
+srt:
+  enabled: false
+  port: 8890
+rtsp:
+  enabled: false
+  port: 8554
+
 media:
   # How media reaches a pod. It bypasses the Service and the ingress.
   #   hostPort     through a port of the Kubernetes node, which limits each node to one pod
@@ -154,7 +167,7 @@ resources:
     memory: 2Gi
 
 networkPolicy:
-  # Restricts the cluster port to the nodes, and the metrics to metricsFrom. HTTP, media and TURN stay open.
+  # Restricts the cluster port to the nodes, and the metrics to metricsFrom. The ports for clients stay open.
   # It has no effect with media.expose: hostNetwork.
   enabled: true
   metricsFrom:

@@ -5,6 +5,7 @@
 {{- fail "ingress.host is a wildcard: set url to the name that clients use" }}
 {{- end }}
 {{- include "sluice.checkTurnTLS" . }}
+{{- include "sluice.checkStreamPorts" . }}
 {{- with include "sluice.installed" . | fromYaml }}
 {{- include "sluice.checkScaleDown" (list $ .) }}
 {{- include "sluice.checkClaims" (list $ .) }}
@@ -35,6 +36,16 @@
 {{- if or (has . (list 9090 (int $.Values.cluster.port) (int $.Values.media.port))) (and (eq . 8080) (include "sluice.hasTurnTLSListener" $)) }}
 {{- fail (printf "turnTLS.port: the pods already use port %d" .) }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "sluice.checkStreamPorts" -}}
+{{- $used := list 9090 (int .Values.cluster.port) (int .Values.media.port) (int .Values.service.port) (include "sluice.httpPort" . | int) (include "sluice.turnTLSPort" . | int) }}
+{{- range $setting, $p := include "sluice.streamPorts" . | fromYaml }}
+{{- if has (int $p.port) $used }}
+{{- fail (printf "%s.port: the pods or the Service already use port %d" $setting (int $p.port)) }}
+{{- end }}
+{{- $used = append $used (int $p.port) }}
 {{- end }}
 {{- end }}
 

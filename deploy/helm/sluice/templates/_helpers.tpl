@@ -78,6 +78,16 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ if include "sluice.hasTurnTLSListener" . }}8080{{ else }}{{ include "sluice.turnTLSPort" . | default 8080 }}{{ end }}
 {{- end }}
 
+{{- /* The port and protocol of those of rtmp, srt and rtsp that are enabled, by name, as YAML. */ -}}
+{{- define "sluice.streamPorts" -}}
+{{- range $name, $default := dict "rtmp" 1935 "srt" 8890 "rtsp" 8554 }}
+{{- $values := get $.Values $name | default dict }}
+{{- if $values.enabled }}
+{{ $name }}: {port: {{ $values.port | default $default | int }}, protocol: {{ ternary "UDP" "TCP" (eq $name "srt") }}}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* The size and storageClass of each node's volumes, by name, as YAML. */ -}}
 {{- define "sluice.claims" -}}
 {{- $claims := dict "data" .Values.persistence }}

@@ -52,6 +52,9 @@ tls-key: tlsSecret is set
 {{- if (.Values.turnTLS).enabled }}
 turn-tls: turnTLS.enabled is set
 {{- end }}
+{{- range $setting, $_ := include "sluice.streamPorts" . | fromYaml }}
+{{ $setting }}: {{ $setting }}.enabled is set
+{{- end }}
 {{- if (.Values.recordings).dedicatedVolume }}
 record-dir: recordings.dedicatedVolume is set
 {{- end }}
@@ -130,6 +133,9 @@ a pod that restarts during an upgrade reads the new file, but keeps its old imag
 {{- end }}
 {{- with include "sluice.turnTLSPort" . }}
 - {name: SLUICE_TURN_TLS, value: ":{{ . }}"}
+{{- end }}
+{{- range $setting, $p := include "sluice.streamPorts" . | fromYaml }}
+- {name: SLUICE_{{ upper $setting }}, value: ":{{ $p.port }}"}
 {{- end }}
 {{- if (.Values.recordings).dedicatedVolume }}
 - {name: SLUICE_RECORD_DIR, value: /recordings/sluice}

@@ -16,6 +16,9 @@ spec:
         {{- if include "sluice.hasTurnTLSListener" . }}
         - {port: turn-tls}
         {{- end }}
+        {{- range $setting, $p := include "sluice.streamPorts" . | fromYaml }}
+        - {port: {{ $setting }}, protocol: {{ $p.protocol }}}
+        {{- end }}
     - ports:
         - {port: cluster}
       from:

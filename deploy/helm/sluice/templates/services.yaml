@@ -35,3 +35,6 @@ spec:
     {{- if include "sluice.hasTurnTLSListener" . }}
     - {name: turn-tls, port: {{ include "sluice.turnTLSPort" . }}, targetPort: turn-tls}
     {{- end }}
+    {{- range $setting, $p := include "sluice.streamPorts" . | fromYaml }}
+    - {name: {{ $setting }}, port: {{ $p.port }}, targetPort: {{ $setting }}, protocol: {{ $p.protocol }}}
+    {{- end }}

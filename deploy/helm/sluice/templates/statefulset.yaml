@@ -100,6 +100,9 @@ spec:
               hostPort: {{ $turnTLSPort }}
               {{- end }}
             {{- end }}
+            {{- range $setting, $p := include "sluice.streamPorts" . | fromYaml }}
+            - {name: {{ $setting }}, containerPort: {{ $p.port }}, protocol: {{ $p.protocol }}}
+            {{- end }}
           # A node that loses the others keeps serving its sessions, so liveness and readiness ignore the registry. The
           # startup probe waits a day for the registry, because a restart would not bring the other nodes back.
           {{- $host := ternary "host: 127.0.0.1, " "" $hostNetwork }}
