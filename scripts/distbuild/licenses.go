@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -16,6 +17,12 @@ const licensesHeader = `The sluice program contains the Go standard library, the
 
 var licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([-_][a-z0-9-]+)?(\.(txt|md|rst))?$`)
 
+// headerLicenses names, for modules without a licence file, the source file that begins with
+// the licence of its package. The keys have versions, so that an update is checked again.
+var headerLicenses = map[string]string{
+	"github.com/benburkert/openpgp@v0.0.0-20160410205803-c2471f86866c": "aes/keywrap/keywrap.go", // BSD-2-Clause
+}
+
 // collectLicenses returns the licences and notices of all code that the program links on a
 // platform. A module without a licence is an error.
 func collectLicenses(p platform) ([]byte, error) {
@@ -29,6 +36,9 @@ func collectLicenses(p platform) ([]byte, error) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		name, root := fields[0], fields[1]
 		found, err := findLicenses(root, fields[2])
+		if err == nil && len(found) == 0 {
+			found, err = findHeaderLicense(name, root, fields[2])
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -73,4 +83,20 @@ func findLicenses(root, dir string) (map[string][]byte, error) {
 		}
 	}
 	return found, nil
+}
+
+// findHeaderLicense is like findLicenses for a package that headerLicenses lists. It finds
+// nothing for the module's other packages.
+func findHeaderLicense(module, root, dir string) (map[string][]byte, error) {
+	file, ok := headerLicenses[module]
+	name := filepath.Join(root, file)
+	if !ok || filepath.Dir(name) != dir {
+		return nil, nil
+	}
+	source, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	header, _, _ := bytes.Cut(source, []byte("\npackage "))
+	return map[string][]byte{file: header}, nil
 }

@@ -5,7 +5,9 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -102,6 +104,29 @@ func TestWindowsArchive(t *testing.T) {
 	for _, f := range reader.File {
 		if !f.Modified.Equal(r.time) {
 			t.Errorf("%s: got the time %v, want %v", f.Name, f.Modified, r.time)
+		}
+	}
+}
+
+func TestHeaderLicense(t *testing.T) {
+	for module, file := range headerLicenses {
+		root := t.TempDir()
+		name := filepath.Join(root, file)
+		dir := filepath.Dir(name)
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte("// Terms.\n\npackage p\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := findHeaderLicense(module, root, dir); err != nil || string(got[file]) != "// Terms.\n" {
+			t.Errorf("got %q, %v, want the header", got, err)
+		}
+		if got, err := findHeaderLicense(module, root, filepath.Join(root, "other")); err != nil || len(got) > 0 {
+			t.Errorf("another package: got %q, %v, want nothing", got, err)
+		}
+		if got, err := findHeaderLicense(module+".1", root, dir); err != nil || len(got) > 0 {
+			t.Errorf("another version: got %q, %v, want nothing", got, err)
 		}
 	}
 }
