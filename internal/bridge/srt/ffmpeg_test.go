@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
@@ -27,7 +26,7 @@ import (
 
 func withFFmpegs(t *testing.T, test func(t *testing.T, ffmpeg string)) {
 	t.Helper()
-	for i, ffmpeg := range gatewaytest.FFmpegs(t) {
+	for i, ffmpeg := range []string{"/usr/bin/ffmpeg", testenv.Tool(t, "ffmpeg")} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { t.Parallel(); test(t, ffmpeg) })
 	}
 }
