@@ -42,7 +42,7 @@ func openRTMP(g *Gateway) (feature, error) {
 	plain, err := g.http.Ports.Listen(ports.RTMP, address)
 	if err != nil && g.cfg.RTMP == autoRTMP {
 		g.log.Info("no RTMP: its port is not free; choose another with --rtmp", "addr", address)
-		return feature{}, nil //nolint:nilerr // a node that started before RTMP existed must still start
+		return feature{}, nil // a node that started before RTMP existed must still start
 	} else if err != nil {
 		return feature{}, settingError("rtmp", err)
 	}

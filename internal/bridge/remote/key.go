@@ -53,7 +53,7 @@ func (k *Key) seal(r *record) error {
 	if k == nil {
 		return nil
 	}
-	plain, err := json.Marshal(r.Endpoint)
+	plain, err := json.Marshal(r.Endpoint) //nolint:gosec // encrypted below
 	if err != nil {
 		return err
 	}

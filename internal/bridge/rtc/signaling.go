@@ -68,7 +68,7 @@ func (s *signaling) RoundTrip(r *http.Request) (*http.Response, error) {
 		var answer []byte
 		s.answerErr = errHTTP
 		if text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1)); err == nil {
-			answer, s.answerErr = filterAnswer(r.Context(), s.dialer, text)
+			answer, s.answerErr = filterAnswer(r.Context(), s.dialer, text) //nolint:contextcheck // it is the context of the request
 		}
 		_ = response.Body.Close()
 		response.Body = io.NopCloser(bytes.NewReader(answer))

@@ -69,6 +69,7 @@ func TestRoundTrip(t *testing.T) {
 	changed := &bridge.Format{Video: true, Codec: frames.H264, ParameterSets: [][]byte{sps, data("68ce3c80")}}
 	for name, start := range map[string]time.Duration{"zero": 0, "extended": extendedTime - 40, "wrapping": 1<<32 - 40} {
 		virtual(t, name, func(t *testing.T) {
+			t.Helper()
 			want := []bridge.Frame{
 				aacFrame,
 				{Format: h264, Key: true, Data: keyframe(h264.ParameterSets)},
@@ -150,6 +151,7 @@ func TestPushFails(t *testing.T) {
 		"not RTMP":    {func(c net.Conn) { must(c.Read(hello())); must(io.WriteString(c, "HTTP/1.1 400")) }, bridge.ErrMalformed},
 	} {
 		virtual(t, name, func(t *testing.T) {
+			t.Helper()
 			if _, err := Push(t.Context(), serve(t, c.server), target, aac, nil); !errors.Is(err, c.want) || strings.Contains(err.Error(), "marker") {
 				t.Errorf("got %v, want %v without the key", err, c.want)
 			}
@@ -170,6 +172,7 @@ func TestPushAddress(t *testing.T) {
 
 func TestWriter(t *testing.T) {
 	virtual(t, "ping while idle", func(t *testing.T) {
+		t.Helper()
 		_, r := connected(t, aac, nil)
 		r.conn.respond(eventMessage(eventPing, 77))
 		if got, _, err := r.conn.chunks.read(); !reflect.DeepEqual(got, eventMessage(eventPong, 77)) {
@@ -186,6 +189,7 @@ func TestWriter(t *testing.T) {
 		"error":   {func(_ bridge.Writer, c *conn) { c.respond(statusMessage(1, "error", "Other", "")) }, errRefused, time.Second},
 	} {
 		virtual(t, name, func(t *testing.T) {
+			t.Helper()
 			w, r := connected(t, aac, nil)
 			start := time.Now()
 			time.AfterFunc(time.Second, func() { c.event(w, r.conn) })

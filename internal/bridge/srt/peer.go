@@ -55,7 +55,7 @@ func (to peer) send(p packet.Packet) []byte {
 }
 
 // control sends a control packet. body may be nil.
-func (to peer) control(kind packet.CtrlType, number uint32, body packet.CIF) []byte {
+func (to peer) control(kind packet.CtrlType, number uint32, body packet.CIF) {
 	p := packet.NewPacket(nil)
 	h := p.Header()
 	h.IsControlPacket, h.ControlType, h.TypeSpecific = true, kind, number
@@ -64,7 +64,7 @@ func (to peer) control(kind packet.CtrlType, number uint32, body packet.CIF) []b
 	} else {
 		_ = p.MarshalCIF(body) // fails only for half a range in a NAK
 	}
-	return to.send(p)
+	to.send(p)
 }
 
 // shutdown ends the connection. The packet is repeated because it is not acknowledged.

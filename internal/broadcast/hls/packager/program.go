@@ -4,9 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicemedia/sluice/recording/frames"
-
 	"github.com/sluicemedia/sluice/internal/broadcast/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 // program is a snapshot of what a room shows.

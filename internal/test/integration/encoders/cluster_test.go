@@ -74,6 +74,7 @@ func TestOwnerDrains(t *testing.T) {
 func TestRoomMoves(t *testing.T) {
 	t.Parallel()
 	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
+		t.Helper()
 		e := c.publish(t, entry, c.StreamKey().Secret)
 		for _, to := range []fixture.Node{c.nodes[1], c.nodes[2], c.nodes[0]} {
 			c.Call("", "POST", "/v1/rooms/demo/move", admin, `{"to":"`+to.Registry().Self().Node+`"}`)
@@ -109,6 +110,7 @@ func TestOwnerFails(t *testing.T) {
 func TestEntryDrains(t *testing.T) {
 	t.Parallel()
 	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
+		t.Helper()
 		key := c.StreamKey().Secret
 		e := c.publish(t, entry, key)
 		fixture.Room{T: t, Node: entry}.Call("", "POST", "/v1/nodes/self/drain", admin, `{"deadline":"15s"}`)

@@ -91,6 +91,7 @@ func TestFileIsPaced(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
+		t.Helper()
 		refuse := func(key, problem string, unauthorized bool) {
 			t.Helper()
 			time.Sleep(time.Second) // for the settings to reach all nodes
@@ -117,6 +118,7 @@ func TestRefusals(t *testing.T) {
 func TestEndings(t *testing.T) {
 	t.Parallel()
 	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
+		t.Helper()
 		for _, cause := range []string{"closed-by-peer", "kicked", "token-revoked", "replaced", "room-ended"} {
 			key := c.StreamKey()
 			e := c.publish(t, entry, key.Secret)
