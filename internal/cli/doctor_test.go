@@ -112,6 +112,7 @@ func TestDoctorSettingSources(t *testing.T) {
 	t.Setenv("SLUICE_DATA", t.TempDir())
 	t.Setenv("SLUICE_ADMIN", "off")
 	t.Setenv("SLUICE_TURN", "off")
+	t.Setenv("SLUICE_RTMP", "off")
 	status, r := runDoctorJSON(t, "--config", configFile(t, "http: "+strings.TrimPrefix(n.LocalURL(), "http://")+"\nmedia: "+n.MediaAddr().String()+"\n"))
 	if status != 0 || len(r.Results) == 0 {
 		t.Fatalf("running node: got %d, %+v", status, r)
