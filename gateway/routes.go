@@ -27,6 +27,11 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 	iceServers := &iceserver.List{TURN: g.turn, External: g.secrets.externalICEServers}
 	directory := sessioninfo.New(sessioninfo.Config{NodeID: g.node.ID, RPC: g.rpc, Table: table, SFU: g.sfu, WHEP: g.whep, Tokens: g.access.Sessions})
 
+	rtmpURL := g.rtmpURL
+	if cfg.RTMP == autoRTMP && cfg.URL != "" { // callers of the public URL do not reach loopback
+		rtmpURL = ""
+	}
+
 	routes := append(health.Routes(g.node), g.features.routes(locate)...)
 	for _, group := range []interface{ Routes() []api.Route }{
 		&media.Endpoints{
@@ -37,7 +42,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 			Node: g.node, Access: g.access, Proxy: proxy, Table: table, Directory: directory,
 			WHIP: g.whip, WHEP: g.whep, RequireAuth: cfg.SessionRequireAuth, Transcoder: g.transcoder,
 		},
-		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, RTMPURL: g.rtmpURL, SRTURL: g.srtURL, RTSPURL: g.rtspURL, Transcoder: g.transcoder},
+		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, SRTURL: g.srtURL, RTSPURL: g.rtspURL, Transcoder: g.transcoder},
 		&control.Sessions{Locate: locate, Registry: registry, Tokens: g.access.Sessions, Directory: directory, Table: table, SFU: g.sfu},
 		&control.Publications{Locate: locate, Rooms: g.rooms, Storage: g.access.Storage, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},
