@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"strings"
@@ -17,14 +18,17 @@ import (
 
 func TestTrailingSlashOnEveryRoute(t *testing.T) {
 	t.Parallel()
-	n := startUnchecked(t, fixture.WithTokens(t), func(c *gateway.Config) { c.Aliases = []string{"mediamtx", "broadcast-box"} })
-	for _, route := range append(n.Routes(), "POST /demo/whip", "POST /demo/whep", "POST /api/whip", "POST /api/whep") {
+	n := startUnchecked(t, fixture.WithTokens(t), func(c *gateway.Config) {
+		c.Aliases, c.TrustedProxies = []string{"mediamtx", "broadcast-box"}, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	})
+	for i, route := range append(n.Routes(), "POST /demo/whip", "POST /demo/whep", "POST /api/whip", "POST /api/whep") {
 		method, path, _ := strings.Cut(route, " ")
 		if path == "/" {
 			continue
 		}
 		path = strings.Replace(fixture.RouteParam.ReplaceAllString(path, "none"), "*path", "style.css", 1)
-		want, got := n.Do(t, method, path, nil, ""), n.Do(t, method, path+"/", nil, "")
+		from := fixture.ForwardedFor(i) // one address would exceed its limit on failures
+		want, got := n.Do(t, method, path, from, ""), n.Do(t, method, path+"/", from, "")
 		if got.StatusCode != want.StatusCode || method != "HEAD" && fixture.ProblemName(t, got) != fixture.ProblemName(t, want) {
 			t.Errorf("%s/: got %d %.100s, want %d", route, got.StatusCode, got.Body, want.StatusCode)
 		}
