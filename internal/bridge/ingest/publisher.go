@@ -103,7 +103,7 @@ func (p *publisher) write(ctx context.Context, f bridge.Frame) {
 	p.bytes.Add(uint64(len(f.Data)))
 	err := p.forward(ctx, f)
 	switch p.failure = err != nil; {
-	case err == nil, errors.Is(err, sfu.ErrClosed): // whoever closed the claim ends the session
+	case err == nil, errors.Is(err, sfu.ErrClosed): // the session has ended, or ClaimConfig.Ended closes it
 	case errors.Is(err, errVideoCodec):
 		p.session.Close(session.CauseVideoCodec)
 	case errors.Is(err, sfu.ErrPublicationBusy):
