@@ -62,7 +62,7 @@ func (a *Authority) Enter(ctx context.Context, c Credentials, room string, anyOf
 // a public room.
 func (a *Authority) Offer(ctx context.Context, c Credentials, room string, grant auth.Grant) (p Principal, err error) {
 	// A publisher's key counts in an open room too, so that deleting it stops the encoder.
-	if c.isStreamKey() && (grant == auth.Publish || a.Enabled()) {
+	if a.isStreamKey(ctx, c.Token) && (grant == auth.Publish || a.Enabled()) {
 		p, err = a.verifyForSession(ctx, c)
 	} else {
 		p, err = a.enter(ctx, c, room)
@@ -158,7 +158,7 @@ func (a *Authority) parse(ctx context.Context, c Credentials) (Principal, error)
 		return parse(ctx, a.keys.tickets, c.EventTicket)
 	case c.Kind == auth.NoCredentials:
 		return Principal{}, errNoCredentials
-	case c.isStreamKey():
+	case a.isStreamKey(ctx, c.Token):
 		return a.parseStreamKey(ctx, c.Token)
 	}
 	// Stream keys and room tokens come first, so that they are never sent to the auth webhook.

@@ -108,7 +108,18 @@ func decodeStreamKey(item cluster.Item, found bool) (key StreamKey, ok bool) {
 }
 
 // isStreamKey reports whether the token is meant as a stream key, even if it is mistyped.
-func (c Credentials) isStreamKey() bool { return strings.HasPrefix(c.Token, StreamKeyPrefix) }
+// A key of the token file may have the same prefix.
+func (a *Authority) isStreamKey(ctx context.Context, token string) bool {
+	if !strings.HasPrefix(token, StreamKeyPrefix) {
+		return false
+	}
+	static := a.verifiers().Static
+	if static == nil {
+		return true
+	}
+	_, err := static.Verify(ctx, token)
+	return err != nil
+}
 
 // roomOfStreamKey returns the room that a secret names.
 func roomOfStreamKey(secret string) (room string, ok bool) {
