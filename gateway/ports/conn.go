@@ -2,6 +2,7 @@ package ports
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"slices"
 )
@@ -10,10 +11,11 @@ import (
 // returns them again. Only one goroutine at a time may read.
 type conn struct {
 	net.Conn
-	peeked  []byte   // read from Conn but not yet returned by Read
-	limiter *limiter // nil inside TLS, where the connection below is the one counted
-	proxied *Proxied // nil: there was no PROXY protocol header
-	turn    *turn    // nil unless the protocol is HTTP/2
+	peeked  []byte    // read from Conn but not yet returned by Read
+	limiter *limiter  // nil inside TLS, where the connection below is the one counted
+	proxied *Proxied  // nil: there was no PROXY protocol header
+	turn    *turn     // nil unless the protocol is HTTP/2
+	media   io.Reader // reads Conn at less cost; nil unless the protocol is RTMP or RTMPS
 }
 
 // unwrap returns the conn below any TLS layers, or nil if c is not from a port.
@@ -52,6 +54,9 @@ func (c *conn) Read(b []byte) (int, error) {
 			c.peeked = nil
 		}
 		return n, nil
+	}
+	if c.media != nil {
+		return c.media.Read(b)
 	}
 	n, err := c.Conn.Read(b)
 	if n > 0 && c.turn != nil {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/rawio"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
@@ -254,6 +255,9 @@ func (p *port) identify(c *conn) (net.Conn, *listener, error) {
 	}
 	if isHTTP2(found) {
 		c.turn = p.pacer.turnOf(c.RemoteAddr())
+	}
+	if proto == RTMP || proto == RTMPS {
+		c.media = rawio.Reader(c.Conn)
 	}
 	return found, l, c.SetDeadline(time.Time{})
 }

@@ -31,6 +31,7 @@ func addTrack(claim *sfu.Claim, codec string, requestKeyframe func()) (_ *track,
 	if t.track, err = claim.AddTrack(cfg, t.packets); err != nil {
 		return nil, err
 	}
+	t.packets.Bypass(t.track)
 	return t, nil
 }
 

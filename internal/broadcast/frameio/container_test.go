@@ -138,9 +138,9 @@ func checkPackets(t *testing.T, r packetReader, src *Source) {
 		}
 		_ = src.WriteFrame(0, p.Data) // it may refuse the frame
 	}
-	for _, p := range src.packets {
-		if len(p.Payload) > maxPayload {
-			t.Fatalf("got a payload of %d bytes, want at most %d", len(p.Payload), maxPayload)
+	for buffer := make([]byte, 12+maxPayload); src.unread.Len() > 0; {
+		if _, err := src.Read(buffer); err != nil {
+			t.Fatalf("got %v, want payloads of at most %d bytes", err, maxPayload)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package frameio
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,10 +36,12 @@ func Capability(codec string) (webrtc.RTPCodecCapability, bool) {
 // payloader cuts the frames of one track into RTP payloads.
 type payloader struct {
 	mimeType string
-	picture  uint16 // VP8 picture ID
-	h264     codecs.H264Payloader
-	vp9      codecs.VP9Payloader
-	av1      codecs.AV1Payloader
+	// emit receives each payload in two parts, which it must not keep.
+	emit    func(header, body []byte)
+	header  []byte // reused
+	picture uint16 // VP8 picture ID
+	vp9     codecs.VP9Payloader
+	av1     codecs.AV1Payloader
 }
 
 func (p *payloader) is(mimeType string) bool { return strings.EqualFold(p.mimeType, mimeType) }
@@ -47,67 +50,89 @@ func (p *payloader) isAudio() bool {
 	return p.is(webrtc.MimeTypeOpus) || p.is(webrtc.MimeTypePCMU) || p.is(webrtc.MimeTypePCMA)
 }
 
-// split returns the RTP payloads of a frame. They do not refer to data.
-func (p *payloader) split(data []byte) (payloads [][]byte, err error) {
+// split emits the RTP payloads of a frame, or nothing if it returns an error.
+func (p *payloader) split(data []byte) error {
 	switch {
 	case len(data) == 0:
-		return nil, errors.New("empty frame")
+		return errors.New("empty frame")
 	case p.is(webrtc.MimeTypeH264):
 		nals, err := SplitNALs(data)
-		return p.splitH264(nals), err
+		p.splitH264(nals)
+		return err
 	case p.is(webrtc.MimeTypeH265):
 		nals, err := SplitNALs(data)
-		return splitH265(nals), err
+		p.splitH265(nals)
+		return err
 	case p.is(webrtc.MimeTypeVP8):
 		// pion's payloader changes the width of the picture ID while it counts, but a
 		// viewer's IDs must continue across layer switches (RFC 7741 section 4.2).
 		p.picture++
-		descriptor := []byte{0x90, 0x80, 0x80 | byte(p.picture>>8), byte(p.picture)}
-		for piece := range slices.Chunk(data, maxPayload-len(descriptor)) {
-			payloads = append(payloads, slices.Concat(descriptor, piece))
-			descriptor[0] = 0x80 // not the start of the frame
+		p.header = append(p.header[:0], 0x90, 0x80, 0x80|byte(p.picture>>8), byte(p.picture))
+		for piece := range slices.Chunk(data, maxPayload-len(p.header)) {
+			p.emit(p.header, piece)
+			p.header[0] = 0x80 // not the start of the frame
 		}
-		return payloads, nil
 	case p.is(webrtc.MimeTypeVP9):
-		return p.vp9.Payload(maxPayload, data), nil
+		p.emitAll(p.vp9.Payload(maxPayload, data))
 	case p.is(webrtc.MimeTypeAV1):
-		return p.av1.Payload(maxPayload, data), nil
+		p.emitAll(p.av1.Payload(maxPayload, data))
 	case !p.isAudio():
-		return nil, fmt.Errorf("codec %s is not supported", p.mimeType)
+		return fmt.Errorf("codec %s is not supported", p.mimeType)
 	case len(data) > maxPayload:
-		return nil, fmt.Errorf("audio frame of %d bytes: the limit is %d", len(data), maxPayload)
+		return fmt.Errorf("audio frame of %d bytes: the limit is %d", len(data), maxPayload)
+	default:
+		p.emit(nil, data)
 	}
-	return [][]byte{slices.Clone(data)}, nil
+	return nil
 }
 
-func (p *payloader) splitH264(nals [][]byte) (payloads [][]byte) {
-	const sps, pps = 7, 8
-	var counts [32]int
-	for _, nal := range nals {
-		counts[nal[0]&0x1f]++
+func (p *payloader) emitAll(payloads [][]byte) {
+	for _, payload := range payloads {
+		p.emit(nil, payload)
 	}
-	// pion aggregates exactly one SPS and one PPS, and would lose any others.
-	p.h264.DisableStapA = counts[sps] != 1 || counts[pps] != 1
-	for _, nal := range nals {
-		payloads = append(payloads, p.h264.Payload(maxPayload, nal)...)
-	}
-	return payloads
 }
 
-// splitH265 returns single NAL unit packets and fragmentation units (RFC 7798 section 4.4).
-func splitH265(nals [][]byte) (payloads [][]byte) {
-	const fragment, start, end = 49, 0x80, 0x40
+// splitH264 follows RFC 6184 sections 5.6 to 5.8. It aggregates only an SPS with the next PPS.
+func (p *payloader) splitH264(nals [][]byte) {
+	const sps, pps, delimiter, filler, aggregate, fragment = 7, 8, 9, 12, 24, 28
+	for len(nals) > 0 {
+		nal, nalType := nals[0], nals[0][0]&0x1f
+		switch nals = nals[1:]; {
+		case nalType == delimiter, nalType == filler:
+		case nalType == sps && len(nals) > 0 && nals[0][0]&0x1f == pps && 5+len(nal)+len(nals[0]) <= maxPayload:
+			p.header = binary.BigEndian.AppendUint16(append(p.header[:0], 0x60|aggregate), uint16(len(nal)))
+			p.header = binary.BigEndian.AppendUint16(append(p.header, nal...), uint16(len(nals[0])))
+			p.emit(p.header, nals[0])
+			nals = nals[1:]
+		case len(nal) <= maxPayload:
+			p.emit(nil, nal)
+		default:
+			p.fragment(nal[1:], nal[0]&0x60|fragment, nalType)
+		}
+	}
+}
+
+// splitH265 follows RFC 7798 section 4.4, without aggregation.
+func (p *payloader) splitH265(nals [][]byte) {
+	const fragment = 49
 	for _, nal := range nals {
 		if len(nal) <= maxPayload {
-			payloads = append(payloads, slices.Clone(nal))
-			continue
+			p.emit(nil, nal)
+		} else {
+			p.fragment(nal[2:], nal[0]&0x81|fragment<<1, nal[1], nal[0]>>1&0x3f)
 		}
-		header := []byte{nal[0]&0x81 | fragment<<1, nal[1], start | nal[0]>>1&0x3f}
-		for piece := range slices.Chunk(nal[2:], maxPayload-len(header)) {
-			payloads = append(payloads, slices.Concat(header, piece))
-			header[2] &^= start
-		}
-		payloads[len(payloads)-1][2] |= end
 	}
-	return payloads
+}
+
+// fragment emits fragmentation units. The last byte of the header gets their start and end bits.
+func (p *payloader) fragment(body []byte, header ...byte) {
+	const start, end = 0x80, 0x40
+	p.header = append(p.header[:0], header...)
+	flags, size := &p.header[len(header)-1], maxPayload-len(header)
+	for *flags |= start; len(body) > size; body = body[size:] {
+		p.emit(p.header, body[:size])
+		*flags &^= start
+	}
+	*flags |= end
+	p.emit(p.header, body)
 }

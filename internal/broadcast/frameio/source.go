@@ -1,11 +1,14 @@
 package frameio
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
@@ -18,8 +21,10 @@ import (
 const (
 	// maxPayload leaves room for headers, SRTP and TURN within IPv6's minimum MTU.
 	maxPayload = 1120
-	// maxUnread limits the unread packets, for frames of many small NAL units.
-	maxUnread = 1 << 15
+	// maxHeader is the size of an RTP header with the orientation extension.
+	maxHeader = 20
+	// maxKept is the most memory in bytes that an empty queue keeps.
+	maxKept = 256 << 10
 	// payloadType is arbitrary, because the SFU rewrites it for each viewer.
 	payloadType = 96
 	// orientationID is the ID of the video orientation header extension.
@@ -39,14 +44,21 @@ type Source struct {
 	ssrc              uint32
 	onKeyframeRequest func()
 
-	mu        sync.Mutex // guards the fields below
-	ready     sync.Cond  // signalled when packets grows or closed is set
-	packets   []rtp.Packet
-	size      int // of the payloads in packets
+	mu        sync.Mutex   // guards the fields below
+	ready     sync.Cond    // signalled when unread grows or closed is set
+	unread    bytes.Buffer // packets, each after two bytes of length
+	waiting   bool         // Read waits, and nothing is unread
+	track     *sfu.Track   // nil without Bypass
 	closed    bool
 	sequence  uint16
 	payloader payloader
 	rotation  []byte // value of the orientation extension; nil until the video is rotated
+
+	// The frame that is being written.
+	timestamp uint32
+	arrived   time.Time
+	full      bool   // it is dropped
+	held      []byte // maxHeader bytes, and the latest payload
 }
 
 var _ sfu.Source = (*Source)(nil)
@@ -55,7 +67,8 @@ var _ sfu.Source = (*Source)(nil)
 // called for each PLI or FIR.
 func NewSource(codec webrtc.RTPCodecCapability, onKeyframeRequest func()) *Source {
 	s := &Source{codec: codec, ssrc: rand.Uint32() | 1, onKeyframeRequest: onKeyframeRequest} //nolint:gosec // the SSRC is no secret
-	s.ready.L, s.payloader.mimeType = &s.mu, codec.MimeType
+	s.ready.L, s.held = &s.mu, make([]byte, maxHeader, maxHeader+maxPayload)
+	s.payloader = payloader{mimeType: codec.MimeType, emit: s.add}
 	return s
 }
 
@@ -73,6 +86,14 @@ func (s *Source) TrackConfig() sfu.TrackConfig {
 	return cfg
 }
 
+// Bypass lets WriteFrame forward packets itself where it can, which saves waking the goroutine
+// of the track that reads s.
+func (s *Source) Bypass(track *sfu.Track) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.track = track
+}
+
 // SetRotation tells viewers to turn the following frames clockwise, as in Frame.Rotation.
 func (s *Source) SetRotation(degrees int) {
 	s.mu.Lock()
@@ -82,7 +103,7 @@ func (s *Source) SetRotation(degrees int) {
 	}
 }
 
-// WriteFrame queues a frame, in the format of Frame.Data, and does not keep data. It
+// WriteFrame sends a frame, in the format of Frame.Data, and does not keep data. It
 // never blocks: if more than MaxFrameSize bytes are unread, it returns ErrFull.
 func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	if err := checkSize(int64(len(data))); err != nil {
@@ -93,42 +114,63 @@ func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	if s.closed {
 		return ErrClosed
 	}
-	payloads, err := s.payloader.split(data)
-	if err != nil {
+	s.timestamp, s.arrived, s.full = timestamp, time.Now(), s.unread.Len() > MaxFrameSize
+	if err := s.payloader.split(data); err != nil {
 		return fmt.Errorf("packetize: %w", err)
 	}
-	if s.size > MaxFrameSize || len(s.packets) > maxUnread {
-		s.sequence += uint16(len(payloads)) // so that receivers see a loss
+	if s.flush(!s.payloader.isAudio()); s.full {
 		return ErrFull
 	}
-	for i, payload := range payloads {
-		s.sequence++
-		h := rtp.Header{Version: 2, PayloadType: payloadType, SequenceNumber: s.sequence, Timestamp: timestamp, SSRC: s.ssrc}
-		h.Marker = i == len(payloads)-1 && !s.payloader.isAudio()
-		if h.Marker && s.rotation != nil {
-			_ = h.SetExtension(orientationID, s.rotation) // the ID and size are valid
-		}
-		s.packets = append(s.packets, rtp.Packet{Header: h, Payload: payload})
-		s.size += len(payload)
-	}
-	s.ready.Signal()
 	return nil
+}
+
+// add holds a payload back until it is known whether it ends the frame.
+func (s *Source) add(header, body []byte) {
+	s.flush(false)
+	s.held = append(append(s.held, header...), body...)
+}
+
+// flush sends the payload that add has held back, if any.
+func (s *Source) flush(marker bool) {
+	if len(s.held) == maxHeader {
+		return
+	}
+	s.sequence++ // also for a dropped packet, so that receivers see a loss
+	h := rtp.Header{Version: 2, Marker: marker, PayloadType: payloadType, SequenceNumber: s.sequence, Timestamp: s.timestamp, SSRC: s.ssrc}
+	if marker && s.rotation != nil {
+		_ = h.SetExtension(orientationID, s.rotation) // the ID and size are valid
+	}
+	packet := s.held[maxHeader-h.MarshalSize():]
+	_, _ = h.MarshalTo(packet) // it fits
+	s.held = s.held[:maxHeader]
+	if s.full || s.track != nil && s.waiting && s.track.TryReceive(packet, s.arrived) {
+		return
+	}
+	s.unread.Write([]byte{byte(len(packet) >> 8), byte(len(packet))})
+	s.unread.Write(packet)
+	s.waiting = false
+	s.ready.Signal()
 }
 
 // Read implements sfu.Source. After Close it returns io.EOF.
 func (s *Source) Read(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.packets) == 0 {
+	for s.unread.Len() == 0 {
 		if s.closed {
 			return 0, io.EOF
 		}
+		if s.unread.Cap() > maxKept {
+			s.unread = bytes.Buffer{}
+		}
+		s.waiting = true
 		s.ready.Wait()
 	}
-	p := s.packets[0]
-	s.packets[0] = rtp.Packet{}
-	s.packets, s.size = s.packets[1:], s.size-len(p.Payload)
-	return p.MarshalTo(b)
+	packet := s.unread.Next(int(binary.BigEndian.Uint16(s.unread.Next(2))))
+	if len(packet) > len(b) {
+		return 0, io.ErrShortBuffer
+	}
+	return copy(b, packet), nil
 }
 
 // WriteRTCP implements sfu.Source.
@@ -148,6 +190,6 @@ func (s *Source) WriteRTCP(packets []rtcp.Packet) error {
 func (s *Source) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closed, s.packets = true, nil
+	s.closed, s.unread = true, bytes.Buffer{}
 	s.ready.Broadcast()
 }

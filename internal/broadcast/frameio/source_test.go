@@ -71,3 +71,43 @@ func TestSourceDoesNotBlock(t *testing.T) {
 		t.Errorf("got %v after Close, want EOF, and ErrClosed from WriteFrame", err)
 	}
 }
+
+// The first frame makes the publication live, which only the track's goroutine may do. The
+// frames that follow it at once must not overtake it.
+func TestBypassKeepsTheOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		src := NewSource(h264Codec, nil)
+		_, track, r := publish(t, src)
+		src.Bypass(track)
+		frame := func(n int) []byte { // around the size that fills two fragments
+			return prefixed(sps, pps, append([]byte{0x65}, bytes.Repeat([]byte{0x88}, 2*maxPayload-8+n)...))
+		}
+		for first := 0; first < 9; first += 3 {
+			synctest.Wait()
+			for n := first; n < first+3; n++ {
+				if err := src.WriteFrame(uint32(3000*n), frame(n)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for n := first; n < first+3; n++ {
+				if f, err := r.Read(t.Context()); err != nil || !bytes.Equal(f.Data, frame(n)) {
+					t.Fatalf("frame %d: got %d bytes, %v; want %d", n, len(f.Data), err, len(frame(n)))
+				}
+			}
+		}
+	})
+}
+
+func TestSourceDoesNotAllocatePerPacket(t *testing.T) {
+	const packets = 50
+	src, buffer := NewSource(h264Codec, nil), make([]byte, 1500)
+	frame := prefixed(bytes.Repeat([]byte{0x41}, packets*(maxPayload-2)))
+	if n := testing.AllocsPerRun(100, func() {
+		_ = src.WriteFrame(0, frame)
+		for range packets {
+			_, _ = src.Read(buffer)
+		}
+	}); n > 1 {
+		t.Errorf("got %v allocations per frame, want at most one", n)
+	}
+}
