@@ -2222,6 +2222,18 @@ paths:
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [operation], summary: Same as GET, security: [], responses: *asset }
     options: *options
+  /client/v1/sluice.js:
+    get: { tags: [operation], summary: Browser client as an ES module for any origin, security: [], responses: *asset }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *asset }
+    options: *options
+  /client/v1/player.js:
+    get: { tags: [operation], summary: Player of the browser client alone, security: [], responses: *asset }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *asset }
+    options: *options
+  /client/v1/sluice.d.ts:
+    get: { tags: [operation], summary: TypeScript declarations of the browser client, security: [], responses: *asset }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *asset }
+    options: *options
 components:
   securitySchemes:
     bearer: { type: http, scheme: bearer, description: "The token may also be the password of Basic credentials, or their user name if the password is empty. Browsers must use Bearer under `/v1`." }

@@ -75,6 +75,9 @@ type Pages struct {
 	Recordings http.Handler
 	// Assets serves scripts, styles and images; for every path below "/assets/".
 	Assets http.Handler
+	// Client serves the browser client, which loads its modules from Assets; for "sluice.js",
+	// "player.js" and "sluice.d.ts" below "/client/v1/". Other origins need CORS headers on both.
+	Client http.Handler
 }
 
 // New prepares the pages. It returns an error if an origin or URL in cfg does not fit into
@@ -124,6 +127,7 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		Call:       pageOf("meet/meet.html", forDialing),
 		Admin:      page("admin/admin.html"),
 		Recordings: page("recordings/recordings.html"),
+		Client:     newClientHandler(files, version, hlsjs.Source(embedsHLSJS, cfg.HLSJSURL)),
 		Assets:     &assetHandler{files: files, version: version},
 	}, nil
 }

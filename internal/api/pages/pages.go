@@ -40,6 +40,9 @@ func (h *Handlers) Routes() []api.Route {
 		get("/meet/:room", page(h.Pages.Meet)),
 		get("/call", page(h.Pages.Call)),
 		get("/recordings/:room", page(h.Pages.Recordings)),
+		get("/client/v1/sluice.js", file(h.Pages.Client)),
+		get("/client/v1/player.js", file(h.Pages.Client)),
+		get("/client/v1/sluice.d.ts", file(h.Pages.Client)),
 		get("/assets/*path", file(h.Pages.Assets)),
 	}
 }

@@ -19,7 +19,7 @@ export class Problem extends Error {
    */
   constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0, publications = [], anonymous = false, offersHLS = false }) {
     super(title || detail || `HTTP status ${status}`);
-    this.name = 'Problem';
+    this.name = 'SluiceError';
     this.status = status;
     this.problem = name;
     this.title = title;

@@ -144,6 +144,12 @@ var requiredToken = map[string]string{
 	"HEAD /meet/:room":                         "",
 	"GET /assets/*path":                        "",
 	"HEAD /assets/*path":                       "",
+	"GET /client/v1/sluice.js":                 "",
+	"HEAD /client/v1/sluice.js":                "",
+	"GET /client/v1/player.js":                 "",
+	"HEAD /client/v1/player.js":                "",
+	"GET /client/v1/sluice.d.ts":               "",
+	"HEAD /client/v1/sluice.d.ts":              "",
 
 	"GET /v1/rooms/:room/sessions/:session":           "admin-key-1",
 	"HEAD /v1/rooms/:room/sessions/:session":          "admin-key-1",

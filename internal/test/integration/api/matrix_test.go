@@ -164,6 +164,10 @@ var accessMatrix = map[string]string{
 	"GET /meet/:room":       everyCaller,
 	"GET /recordings/:room": everyCaller,
 	"GET /assets/*path":     everyCaller,
+
+	"GET /client/v1/sluice.js":   everyCaller,
+	"GET /client/v1/player.js":   everyCaller,
+	"GET /client/v1/sluice.d.ts": everyCaller,
 }
 
 // matrixBodies are for the routes whose authorization depends on the body.

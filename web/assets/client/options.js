@@ -1,0 +1,25 @@
+/**
+ * The options that the public classes share.
+ * @module
+ */
+
+/** What the node that served the client says about itself. The entry modules under /client/v1/ fill it in. */
+export const served = { server: '', hlsjs: 'embedded', integrity: '' };
+
+/**
+ * @param {string | URL | undefined} server by default, the node that served the client
+ * @returns {string} its URL, ending with a slash
+ * @throws {TypeError}
+ */
+export function serverURL(server) {
+  const given = String(server || served.server);
+  if (!/^https?:\/\//i.test(given)) throw new TypeError(`sluice: "server" must be the http or https URL of a node, not "${given}"`);
+  const { origin, pathname } = new URL(given);
+  return origin + pathname.replace(/\/*$/, '/');
+}
+
+/** @param {string} option @param {unknown} value @throws {TypeError} unless it is a valid name of a room or a publication */
+export function checkName(option, value) {
+  if (typeof value === 'string' && /^[\w-][\w.-]{0,63}$/.test(value)) return;
+  throw new TypeError(`sluice: "${option}" must be 1 to 64 letters, digits, dashes, underscores and dots, with no dot first, not "${value}"`);
+}

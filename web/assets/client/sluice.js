@@ -1,0 +1,5 @@
+/**
+ * The browser client: /client/v1/sluice.js. web/types/sluice.d.ts declares and documents its interface.
+ * @module
+ */
+export * from './player.js';
