@@ -40,12 +40,15 @@ func (g *Gateway) Announce(w io.Writer) error {
 	_, err := fmt.Fprintf(w, `%-8s %s  (WHIP, WHEP, control API, pages)
 media    %s  (UDP and TCP)
 TURN     %s
-admin    %s  (metrics, health, pprof)
+admin    %s  (metrics, health, pprof; no pages)
 publish  %s/whip/demo  (page %[6]s/publish/demo)
 play     %[6]s/whep/demo  (page %[6]s/play/demo)
+meet     %[6]s/meet/demo  (ringing: %[6]s/call)
 OBS      Settings, Stream: Service WHIP, Server %[6]s/whip/demo, Bearer Token %[7]s
 ffmpeg   %[8]s
 %[11]sdoctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
-%[9]s%[10]s`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, library, firefox, others)
+%[9]s%[10]s
+Start at %[6]s/ for a new broadcast or meeting. Rooms and analytics: %[6]s/admin
+`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, library, firefox, others)
 	return err
 }

@@ -123,7 +123,7 @@ type Config struct {
 	RecordFFmpeg   string        `name:"record-ffmpeg" group:"Recording" off:"off" placeholder:"FILE" help:"Path of the ffmpeg that composes recordings and creates their thumbnails. off: neither. Empty: --ffmpeg."`
 	RecordRejoin   time.Duration `name:"record-rejoin" group:"Recording" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left. A publisher that returns in time continues the same recording."`
 
-	FFmpeg               string   `name:"ffmpeg" group:"Broadcast" off:"off" placeholder:"FILE" help:"Path of the ffmpeg for transcoding, AAC in HLS, mixes and thumbnails. off: none. Empty: ffmpeg from PATH, if present."`
+	FFmpeg               string   `name:"ffmpeg" group:"Broadcast" off:"off" placeholder:"FILE" help:"Path of the ffmpeg for transcoding, AAC in and out, mixes and thumbnails. off: none. Empty: ffmpeg from PATH, if present."`
 	TranscodeLadder      []string `name:"transcode-ladder" group:"Broadcast" default:"720:2500k,360:700k,180:200k" placeholder:"SIDE:RATE,..." help:"Rungs for rooms with transcode auto: the shorter side in pixels, and the bit rate. Only those well below the source are made."`
 	TranscodeEncoder     string   `name:"transcode-encoder" group:"Broadcast" default:"libx264" placeholder:"NAME" help:"The H264 encoder of ffmpeg, such as h264_nvenc or h264_vaapi."`
 	TranscodeEncoderArgs string   `name:"transcode-encoder-args" group:"Broadcast" placeholder:"TEXT" help:"Further ffmpeg options for --transcode-encoder, separated by spaces."`

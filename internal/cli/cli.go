@@ -24,6 +24,7 @@ type Commands struct {
 	ShowVersion kong.VersionFlag `name:"version" env:"-" help:"Print the version."`
 
 	Serve     gateway.Config `cmd:"" default:"withargs" help:"Run a node (the default command)." exit:"0 stopped by a signal, 1 failed, 2 invalid command line"`
+	Init      initCmd        `cmd:"" help:"Create a secure configuration and an admin key. It writes sluice.yaml, keys.txt and admin.txt into the current directory, and overwrites nothing." exit:"0 success, 1 a file exists or cannot be written, 2 invalid command line"`
 	Rooms     roomsCmd       `cmd:"" help:"Manage the rooms, sessions and invites of a running node. With authentication, a command needs the admin grant for the room, unless it names another." exit:"0 success, 1 rejected or an incomplete list, 2 could not run"`
 	Analytics analyticsCmd   `cmd:"" help:"Show how many watched, and how well. The figures cover all nodes, and the rooms for which the token has the admin grant." exit:"0 success, 1 rejected by the node or a node did not respond, 2 could not run"`
 	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants. It requires --key-file, --identity, --room and at least one grant." exit:"0 success, 2 could not run"`
@@ -86,6 +87,8 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	switch name {
 	case "config check <file>":
 		err = cmd.Config.Check.run(ctx, stdout, stderr)
+	case "init", "init <host>":
+		err = cmd.Init.run(stdout)
 	case "config sample":
 		_, err = io.WriteString(stdout, gateway.Sample())
 	case "conformance":

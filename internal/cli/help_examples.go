@@ -27,8 +27,13 @@ const settingsOnFirstScreen = 5
 var examples = map[string][]string{
 	"sluice": {
 		"sluice      # try it at http://127.0.0.1:8080",
-		"sluice --http :443 --acme-domains media.example.org --auth-token-file keys.txt",
-		"sluice doctor https://media.example.org --token-file key.txt",
+		"sluice init media.example.org",
+		"sluice doctor https://media.example.org --token-file admin.txt",
+	},
+	"sluice init": {
+		"sluice init",
+		"sluice init media.example.org",
+		"sluice init 192.168.1.10:8080",
 	},
 	"sluice serve": {
 		"sluice      # try it at http://127.0.0.1:8080",
