@@ -121,7 +121,7 @@ func TestRequestsKeyframes(t *testing.T) {
 		s.publish("main", &stream{tag: "a"})
 		s.push("http", "")
 		pass(11500 * time.Millisecond)
-		if n, step := len(keys()), longestStep(keys()); n != 6 || step > keyframeInterval+2*frameTime {
+		if n, step := len(keys()), longestStep(keys()); n != 6 || step > keyframeInterval+frameTime {
 			s.t.Errorf("got %d keyframes up to %v apart, want 6 about %v apart", n, step, keyframeInterval)
 		}
 		s.requests <- struct{}{}
@@ -218,7 +218,7 @@ func TestStalledDestination(t *testing.T) {
 			for n := time.Duration(0); ; n++ {
 				if _, err := viewer.Read(s.t.Context()); err != nil {
 					return
-				} else if late := time.Since(s.epoch) - n*frameTime; late > frameTime {
+				} else if late := time.Since(s.epoch) - s.lag - n*frameTime; late > frameTime {
 					s.t.Errorf("a viewer's frame %d is %v late", n, late)
 					return
 				}

@@ -130,7 +130,14 @@ func (s *server) track(video bool) []received {
 func (s *studio) wantTrack(video bool, want string) []received {
 	s.t.Helper()
 	all := s.track(video)
-	both := slices.DeleteFunc(append(s.track(true), all...), func(f received) bool { return f.tag == "black" })
+	var origin time.Duration // the capture time of PTS 0
+	switch both := append(s.track(true), all...); {
+	case len(both) == 0:
+	case both[0].tag == "black": // Push makes it at once
+		origin = s.pushed - both[0].PTS
+	default:
+		origin = both[0].captured - both[0].PTS
+	}
 	var tags []string
 	for i, f := range all {
 		if f.DTS < 0 || f.PTS < f.DTS || i > 0 && f.DTS <= all[i-1].DTS {
@@ -142,7 +149,7 @@ func (s *studio) wantTrack(video bool, want string) []received {
 			}
 		}
 		if f.tag != "black" && (i == len(all)-1 || f.tag != all[i+1].tag) {
-			if off := f.PTS - f.captured - (both[0].PTS - both[0].captured); off.Abs() > 5*time.Millisecond {
+			if off := origin + f.PTS - f.captured; off.Abs() > 5*time.Millisecond {
 				s.t.Errorf("%s is out of sync by %v", f.tag, off)
 			}
 		}

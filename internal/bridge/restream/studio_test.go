@@ -38,6 +38,8 @@ type studio struct {
 	rooms  *sfu.Rooms
 	pusher *Pusher
 	epoch  time.Time
+	lag    time.Duration // of the last track; see publish
+	pushed time.Duration // when Push began, since epoch
 	wg     sync.WaitGroup
 	stop   context.CancelFunc // ends Push
 	result chan error         // of Push
@@ -102,7 +104,7 @@ func (s *studio) push(scheme, publication string) {
 
 func (s *studio) pushTo(to bridge.Remote, publication string) {
 	ctx, cancel := context.WithCancel(s.t.Context())
-	s.stop = cancel
+	s.stop, s.pushed = cancel, time.Since(s.epoch)
 	s.wg.Go(func() {
 		s.result <- s.pusher.Push(ctx, testRoom, publication, to, func(state, cause string) {
 			s.mu.Lock()
@@ -150,7 +152,9 @@ type stream struct {
 
 func audio(tag string) *stream { return &stream{tag: tag, codec: frames.Opus} }
 
-// publish starts a publisher whose timestamps wrap after a second.
+// publish starts a publisher whose timestamps wrap after a second. Goroutines that wake at one
+// virtual instant run in any order, so each track lags a little behind the test's steps, the
+// pipeline's ticks and the earlier tracks.
 func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 	s.t.Helper()
 	cfg := sfu.ClaimConfig{Session: fmt.Sprint(name, time.Since(s.epoch)), Video: streams[0].codec != frames.Opus}
@@ -179,13 +183,15 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 		v.track, err = claim.AddTrack(track, source)
 		s.must(err)
 		v.track.SenderReport(1<<40, -codec.ClockRate, start)
+		s.lag += time.Microsecond
+		first := start.Add(s.lag)
 		s.wg.Go(func() {
 			defer source.Close()
 			for n := 0; ; n++ {
 				select {
 				case <-ctx.Done():
 					return
-				case <-time.After(time.Until(start.Add(time.Duration(n) * interval))):
+				case <-time.After(time.Until(first.Add(time.Duration(n) * interval))):
 				}
 				if at := time.Duration(v.position(n)) * interval; !v.paused.Load() {
 					ticks := uint32(math.Round(at.Seconds() * float64(codec.ClockRate)))
@@ -206,7 +212,8 @@ func (v *stream) position(n int) int {
 }
 
 func (v *stream) frame(n int, at time.Duration) []byte {
-	key := n == 0 || v.gop > 0 && n%v.gop == 0 || v.gop == 0 && v.asked.Swap(false)
+	asked := v.asked.Swap(false) // the first frame also satisfies a request
+	key := n == 0 || v.gop > 0 && n%v.gop == 0 || v.gop == 0 && asked
 	body := fmt.Sprintf("#%s:%d#%s", v.tag, at.Milliseconds(), strings.Repeat("x", v.padding))
 	switch {
 	case v.clip != nil:
