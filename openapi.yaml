@@ -191,7 +191,7 @@ paths:
       description: "The session URL is a capability: by default no token is required, but a wrong token is refused."
       security: [{}, { bearer: [] }]
       parameters:
-        - { name: If-Match, in: header, schema: { type: string }, description: "The ETag of the 201 or of the last restart, or `*`. If missing, returns 428." }
+        - { name: If-Match, in: header, example: "*", schema: { type: string }, description: "The ETag of the 201 or of the last restart, or `*`. If missing, returns 428." }
       requestBody:
         required: true
         content:
@@ -530,7 +530,7 @@ paths:
       summary: Show who is online
       description: An identity that the auth webhook hides from the caller appears offline. The token needs no identity of its own.
       parameters: &presenceParameters
-        - { name: identities, in: query, required: true, schema: { type: string }, description: "1 to 100 identities, separated by commas." }
+        - { name: identities, in: query, required: true, example: bob, schema: { type: string }, description: "1 to 100 identities, separated by commas." }
       responses: &presenceResponses
         "200":
           description: One item for each identity, in the order of the query.
@@ -630,6 +630,7 @@ paths:
               additionalProperties: false
               properties:
                 direct: { type: string, enum: ["off", auto], description: "With `off`, the call's media stays at the gateway even if the caller asked for `auto`." }
+            example: { direct: auto }
       responses: &callJoinResponses
         "201":
           description: A token with `publish` and `subscribe` in the call's room, and its URLs.
@@ -2980,6 +2981,7 @@ components:
         node: { type: [string, "null"], description: "The room's owner, which makes the connection." }
     messageDraft:
       type: object
+      example: { text: Hello }
       additionalProperties: false
       properties:
         kind: { type: string, pattern: "^[A-Za-z0-9._-]{0,64}$", description: "The message type. Default: `chat`." }
