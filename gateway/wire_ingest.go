@@ -1,12 +1,11 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/api"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
 	"github.com/sluicemedia/sluice/internal/bridge/srt"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -80,7 +80,11 @@ func openSRT(g *Gateway) (feature, error) {
 		return feature{}, err
 	}
 	l, err := srt.Listen(srt.Config{
-		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: cmp.Or(g.cfg.SRTLatency, 120*time.Millisecond), Passphrase: passphrase, Log: g.log,
+		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: g.cfg.SRTLatency, Passphrase: passphrase, Log: g.log,
+		WrongPassphrase: func(from netip.Addr) bool {
+			status, _ := g.api.Refuse(bridge.SRT, session.RolePublisher, "", from, problem.Newf("unauthorized", "The passphrase is wrong."))
+			return status == http.StatusTooManyRequests
+		},
 	})
 	if err != nil {
 		return feature{}, settingError("srt", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/datarhei/gosrt/packet"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 )
 
 // encoder is a caller that has sent its conclusion handshake. It implements bridge.Encoder.
@@ -32,6 +33,9 @@ func (e *encoder) serve(handle func(bridge.Encoder)) {
 	l := e.listener
 	defer l.remove(e, time.Now())
 	if code, reason := e.check(); code != 0 {
+		if count := l.config.WrongPassphrase; code == rejectBadSecret && count != nil && count(e.remote.Addr().Unmap()) {
+			code = rejectStatus + http.StatusTooManyRequests
+		}
 		e.rejectAndLog(code, reason)
 		return
 	}
@@ -63,6 +67,8 @@ func (e *encoder) check() (code packet.HandshakeType, reason string) {
 		return rejectUnsecure, "the caller has a passphrase, but this node has none"
 	case h.HasKM && h.SRTKM.Cipher != cipherCTR:
 		return rejectUnsecure, "only AES-CTR is supported"
+	case h.HasKM && !e.listener.derivations.Allow(ratelimit.Subnet(e.remote.Addr())):
+		return rejectStatus + http.StatusTooManyRequests, "the address has tried too many passphrases"
 	case h.HasKM:
 		var err error
 		if e.keys, err = crypto.New(int(h.SRTKM.KLen)); err != nil || e.keys.UnmarshalKM(h.SRTKM, passphrase) != nil {

@@ -35,7 +35,10 @@ type Config struct {
 	Latency time.Duration
 	// Passphrase makes encryption mandatory. Without it, callers must not encrypt.
 	Passphrase string
-	Log        *slog.Logger // may be nil
+	// WrongPassphrase counts a caller's failure, and reports whether its address has had too many.
+	// It may be nil.
+	WrongPassphrase func(from netip.Addr) (limited bool)
+	Log             *slog.Logger // may be nil
 }
 
 // Listener accepts encoders on a UDP port.
@@ -44,8 +47,10 @@ type Listener struct {
 	socket   *udp.Conn
 	cookies  *srtnet.SYNCookie
 	logLimit *rate.Limiter
-	handlers sync.WaitGroup
-	closed   chan struct{}
+	// derivations limits the passphrases that a subnet may try, because each costs a run of PBKDF2.
+	derivations *ratelimit.Failures
+	handlers    sync.WaitGroup
+	closed      chan struct{}
 
 	mu           sync.Mutex              // guards the fields below, the responses of encoders, and closing closed
 	encoders     map[socketKey]*encoder  // by the caller's socket ID
@@ -88,7 +93,7 @@ func newListener(socket udp.Socket, c Config) (*Listener, error) {
 		return nil, err
 	}
 	return &Listener{
-		config: c, socket: conn, cookies: cookies, logLimit: rate.NewLimiter(1, 10), closed: make(chan struct{}),
+		config: c, socket: conn, cookies: cookies, derivations: ratelimit.NewFailures(), logLimit: rate.NewLimiter(1, 10), closed: make(chan struct{}),
 		encoders: map[socketKey]*encoder{}, receivers: map[socketKey]*receiver{}, pending: map[netip.Addr]int{},
 	}, nil
 }

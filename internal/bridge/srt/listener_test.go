@@ -123,6 +123,36 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestWrongPassphrasesAreLimited(t *testing.T) {
+	var failures atomic.Int32
+	count := func(netip.Addr) bool { return failures.Add(1) > 1 }
+	simulate(t, 1, Config{Passphrase: passphrase, WrongPassphrase: count}, func(s *simulation) {
+		serve(s, s.listener, func(e bridge.Encoder) { e.Refuse(409, "") })
+		try := func(host byte, secret, code string, counted int32) {
+			_, err := s.dialFrom(host, options{plain.streamID, secret, 0})
+			if !strings.HasSuffix(fmt.Sprint(err), code) || failures.Load() != counted {
+				s.Errorf("got %v after %d failures, want %s after %d", err, failures.Load(), code, counted)
+			}
+		}
+		try(1, passphrase+"x", "1010", 1)
+		try(1, passphrase+"x", "1429", 2)
+		try(1, passphrase, "1409", 2)
+
+		e := encoder{listener: s.listener, remote: netip.MustParseAddrPort("127.0.0.3:1"), valid: true, handshake: packet.CIFHandshake{
+			Version: 5, HasHS: true, SRTHS: liveMode(0), HasKM: true, SRTKM: &packet.CIFKeyMaterialExtension{Cipher: 2},
+		}}
+		codes := map[packet.HandshakeType]int{}
+		for range 400 {
+			code, _ := e.check()
+			codes[code]++
+		}
+		if codes[rejectBadSecret] != 300 || codes[rejectStatus+429] != 100 {
+			s.Errorf("got the rejections %#v, want 300 passphrases checked and 100 not", codes)
+		}
+		try(2, passphrase, "1409", 2)
+	})
+}
+
 func TestPendingLimits(t *testing.T) {
 	simulate(t, 1, Config{}, func(s *simulation) {
 		var requests atomic.Int32
