@@ -14,6 +14,11 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
+// maxSkipped is how many bytes may yield no frame before the audio is reported as unsupported.
+const maxSkipped = 2 << 10
+
+var unreadableAudio = &bridge.Format{Codec: "unreadable audio"}
+
 // audioSplitter finds the audio frames in PES packets, which need not be aligned with them.
 //
 // Its read methods take the frame at the start of b, if it is complete. They return how many bytes
@@ -21,6 +26,7 @@ import (
 type audioSplitter struct {
 	stream
 	rest      []byte // an incomplete frame; its length field limits it to about 8 KiB
+	skipped   int    // bytes since the last frame
 	format    *bridge.Format
 	muxConfig *mpeg4audio.StreamMuxConfig
 	pts       time.Duration // of the next frame
@@ -43,11 +49,17 @@ func (a *audioSplitter) split(out []bridge.Frame, payload []byte, pts time.Durat
 		if timed && len(a.rest) <= len(payload) {
 			a.pts, timed = pts, false
 		}
+		before := len(a.frames)
 		n := read(a.rest)
 		if n > len(a.rest) {
 			break
 		}
-		a.rest = a.rest[n:]
+		if a.rest, a.skipped = a.rest[n:], a.skipped+n; len(a.frames) > before {
+			a.skipped = 0
+		}
+	}
+	if a.skipped > maxSkipped {
+		a.frames = append(a.frames, bridge.Frame{Format: unreadableAudio, PTS: a.pts, DTS: a.pts})
 	}
 	out, a.frames = a.frames, nil
 	return out
@@ -87,16 +99,8 @@ func (a *audioSplitter) readADTS(b []byte) int {
 	}
 	object, rate, channels := b[2]>>6+1, b[2]>>2&0x0f, b[2]&1<<2|b[3]>>6
 	var c mpeg4audio.AudioSpecificConfig
-	switch {
-	case size > len(b):
-	case channels != 0 && b[6]&3 == 0 && c.Unmarshal([]byte{object<<3 | rate>>1, rate<<7 | channels<<3}) == nil:
+	if size <= len(b) && channels != 0 && b[6]&3 == 0 && c.Unmarshal([]byte{object<<3 | rate>>1, rate<<7 | channels<<3}) == nil {
 		a.addAAC(b[header:size], &c)
-	case size == len(b): // its end shows that this is a header, and not garbage
-		const codec = "AAC with an unusual profile or layout"
-		if a.format == nil || a.format.Codec != codec {
-			a.format = &bridge.Format{Codec: codec}
-		}
-		a.frames = append(a.frames, bridge.Frame{Format: a.format, PTS: a.pts, DTS: a.pts})
 	}
 	return size
 }

@@ -16,10 +16,13 @@ const (
 	// Limits in bytes of what precedes the first program map: packets, and anything else.
 	maxEarly   = 4 << 20
 	maxGarbage = 64 << 10
+	// maxFrames is how many frames one packet may complete, with those that preceded the program map.
+	maxFrames = 16384
 )
 
 var (
 	errNotTS    = fmt.Errorf("%w: it is not MPEG-TS with audio or video", bridge.ErrMalformed)
+	errTooMany  = fmt.Errorf("%w: more than %d frames at once", bridge.ErrMalformed, maxFrames)
 	errTooLarge = fmt.Errorf("%w: a video frame exceeds 8 MiB, or an audio packet 128 KiB", bridge.ErrMalformed)
 )
 
@@ -34,6 +37,7 @@ type demuxer struct {
 	pat, pmt        section
 	program, pmtPID uint16
 	tracks          []*track
+	unknown         []uint16 // the PIDs of unknown type, if the program has no video track
 
 	clock  mpegts.TimeDecoder // shared, so that both tracks wrap alike
 	frames []bridge.Frame
@@ -48,6 +52,11 @@ type tsPacket struct {
 	discontinuity bool // the counter may jump
 	stuffed       bool // the payload is shorter than it could be
 	payload       []byte
+}
+
+// startsVideo reports whether a PES packet with the stream ID of video begins (table 2-22).
+func (p tsPacket) startsVideo() bool {
+	return p.start && len(p.payload) > 3 && string(p.payload[:3]) == startCode && p.payload[3]&0xf0 == 0xe0
 }
 
 // write takes the next bytes of the stream. The caller then calls next until it has no frame.
@@ -98,6 +107,7 @@ func (d *demuxer) next() (f bridge.Frame, ok bool) {
 
 func (d *demuxer) route(b []byte) {
 	switch p, ok := parseTSPacket(b); {
+	case d.err != nil:
 	case ok && p.pid == 0:
 		d.pat.write(p, d.readPAT)
 	case ok && p.pid == d.pmtPID:
@@ -108,6 +118,10 @@ func (d *demuxer) route(b []byte) {
 				d.route(packet)
 			}
 		}
+	case ok && p.startsVideo() && slices.Contains(d.unknown, p.pid):
+		t := newTrack(d, stream{pid: p.pid, video: true, codec: unknownVideo})
+		d.tracks, d.unknown = append(d.tracks, t), nil
+		t.write(p)
 	case d.tracks == nil:
 		d.early = append(d.early, b...)
 	case ok:

@@ -2,6 +2,7 @@ package srt
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -118,6 +119,38 @@ func TestAudioAcrossPESPackets(t *testing.T) {
 		want = append(want, bridge.Frame{Format: &format, PTS: at, DTS: at, Data: []byte("abc")})
 	}
 	wantFrames(t, got, want)
+}
+
+func TestUnreadableAudioIsReported(t *testing.T) {
+	for frame, s := range map[string]stream{
+		"\xff\xf1\x54\x00\x01\x5f\xfcabc": {codec: bridge.AAC},             // the layout is in the frame
+		"\x56\xe0\x04\x60abc":             {codec: bridge.AAC, latm: true}, // audioMuxVersion 1
+		"\xff\xe3\x18\xc4abc":             {codec: bridge.MP3},             // 8 kHz
+		"abcdefg":                         {codec: frames.Opus},
+	} {
+		a := audioSplitter{stream: s}
+		got := a.split(nil, bytes.Repeat([]byte(frame), 1000)[:6999], 0, true)
+		if len(got) == 0 || got[0].Format.Codec == s.codec {
+			t.Errorf("%v: got %v, want a frame of an unsupported codec", s, got)
+		}
+	}
+}
+
+// Packets that precede the tables are read all at once, and a frame takes more memory than its bytes.
+func TestTinyFramesBeforeTheTables(t *testing.T) {
+	m := must(newMuxer(&bridge.Format{Codec: frames.Opus}, nil))
+	for i := range int64(6) {
+		wantError(t, m.writer.WriteOpus(&m.audio, i, slices.Repeat([][]byte{{0xfc}}, 16000)), nil)
+	}
+	var d demuxer
+	for p := range slices.Chunk(m.buffer.Bytes(), tsPacketSize) {
+		if readPID(p[1:]) == m.audio.PID {
+			wantError(t, d.write(p), nil)
+		}
+	}
+	if err := d.write(m.buffer.Bytes()[:2*tsPacketSize]); !errors.Is(err, bridge.ErrMalformed) || len(d.frames) > 1<<16 {
+		t.Errorf("got %v with %d frames, want a refusal", err, len(d.frames))
+	}
 }
 
 func FuzzDemuxer(f *testing.F) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,7 +28,13 @@ import (
 func withFFmpegs(t *testing.T, test func(t *testing.T, ffmpeg string)) {
 	t.Helper()
 	for i, ffmpeg := range []string{"/usr/bin/ffmpeg", testenv.Tool(t, "ffmpeg")} {
-		t.Run(fmt.Sprint(i), func(t *testing.T) { t.Parallel(); test(t, ffmpeg) })
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			if _, err := os.Stat(ffmpeg); err != nil {
+				testenv.Missing(t, ffmpeg)
+			}
+			test(t, ffmpeg)
+		})
 	}
 }
 
@@ -52,6 +59,7 @@ func encode(t *testing.T, ffmpeg, codecs string) []byte {
 }
 
 // lossyProxy returns an address that leads one client to a server, and drops 5 % in each direction.
+// It passes the server's handshakes, because ffmpeg may stop listening before it could repeat one.
 func lossyProxy(t *testing.T, server string) string {
 	t.Helper()
 	conn, target := must(net.ListenPacket("udp", "127.0.0.1:0")), must(net.ResolveUDPAddr("udp", server))
@@ -66,7 +74,7 @@ func lossyProxy(t *testing.T, server string) string {
 			if from.String() != server {
 				client, to = from, target
 			}
-			if random.IntN(20) != 0 {
+			if p, ok := parsePacket(b[:n]); ok && to == client && isHandshake(p) || random.IntN(20) != 0 {
 				_, _ = conn.WriteTo(b[:n], to)
 			}
 		}
@@ -88,6 +96,7 @@ func testCodecs(t *testing.T, ffmpeg string) {
 		{"-c:v mpeg4 -c:a libmp3lame -ar 22050", "MPEG-4", bridge.MP3, 22050, 1, 576},
 		{"-map 0 -map 1 -map 1 -c:a:1 aac", "MPEG-2", bridge.MP3, 44100, 1, 1152},
 		{"-c:a ac3", "MPEG-2", "AC-3", 0, 0, 0},
+		{"-c:v mjpeg -c:a aac -ac 4 -aac_pce 1", "unknown video", "unreadable audio", 0, 0, 0},
 	} {
 		all := must(demux(encode(t, ffmpeg, c.args), 1316))
 		video, audio := ofKind(all, true), ofKind(all, false)
@@ -158,6 +167,9 @@ func testReceives(t *testing.T, ffmpeg string) {
 		all, address := must(demux(encode(t, ffmpeg, "-c:v libx264 -crf 1 -c:a "+codec), 1316)), testenv.FreeAddress(t)
 		out, log, _ := start(t, ffmpeg, "-analyzeduration 500000 -threads 1 -i srt://"+address+"?mode=listener&tlpktdrop=0&pbkeylen=24&passphrase="+passphrase+
 			" -fps_mode passthrough -flush_packets 1 -f framecrc -")
+		testwait.Eventually(t, "ffmpeg listens", func() bool { // its start must not count towards the timeout of Push
+			return bytes.Contains(must(os.ReadFile("/proc/net/udp")), fmt.Appendf(nil, ":%04X 00000000:0000", netip.MustParseAddrPort(address).Port()))
+		})
 		d, audio := resolver{address: lossyProxy(t, address)}, ofKind(all, false)
 		_, err := Push(t.Context(), d, remote("", "wrong-passphrase"), audio[0].Format, h264Format)
 		wantError(t, err, bridge.ErrUnauthorized)

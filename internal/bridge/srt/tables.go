@@ -75,10 +75,17 @@ func (d *demuxer) readPMT(b []byte) {
 		return
 	}
 	var tracks []*track
+	d.unknown = nil
 	for b = b[min(12+readLength(b[10:]), len(b)):]; len(b) >= 5; {
 		n := min(5+readLength(b[3:]), len(b))
 		s := describe(b[0], b[5:n])
 		s.pid, b = readPID(b[1:]), b[n:]
+		if s.codec == "" {
+			d.unknown = append(d.unknown, s.pid)
+			if i := slices.IndexFunc(d.tracks, func(t *track) bool { return t.pid == s.pid && t.codec == unknownVideo }); i >= 0 {
+				s = d.tracks[i].stream
+			}
+		}
 		if s.codec == "" || slices.ContainsFunc(tracks, func(t *track) bool { return t.video == s.video }) {
 			continue
 		}
@@ -88,10 +95,17 @@ func (d *demuxer) readPMT(b []byte) {
 			tracks = append(tracks, newTrack(d, s))
 		}
 	}
+	if slices.ContainsFunc(tracks, func(t *track) bool { return t.video }) {
+		d.unknown = nil
+	}
 	if tracks != nil {
 		d.tracks = tracks
 	}
 }
+
+// unknownVideo is the codec of video that only its PES packets reveal. ffmpeg lists MJPEG, VP8 and
+// VP9 as private data.
+const unknownVideo = "unknown video"
 
 // stream is an entry of a program map.
 type stream struct {

@@ -146,6 +146,9 @@ func (t *track) flush() {
 	default:
 		d.frames = append(d.frames, f)
 	}
+	if len(d.frames) > maxFrames {
+		d.err = errTooMany
+	}
 }
 
 const startCode = "\x00\x00\x01"
