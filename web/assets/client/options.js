@@ -13,7 +13,7 @@ export const served = { server: '', hlsjs: 'embedded', integrity: '' };
  */
 export function serverURL(server) {
   const given = String(server || served.server);
-  if (!/^https?:\/\//i.test(given)) throw new TypeError(`sluice: "server" must be the http or https URL of a node, not "${given}"`);
+  if (!/^https?:\/{2}/i.test(given)) throw new TypeError(`sluice: "server" must be the http or https URL of a node, not "${given}"`);
   const { origin, pathname } = new URL(given);
   return origin + pathname.replace(/\/*$/, '/');
 }
