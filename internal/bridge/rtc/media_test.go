@@ -129,7 +129,9 @@ func TestTracksShareAClock(t *testing.T) {
 		sim.Run(t, func(t *testing.T) {
 			s := newServer(t)
 			s.publish(t, audio, video)
-			time.Sleep(time.Second)
+			// If the SFU handles the first packet before the first report, it needs 10 s to
+			// slew its clock by the video's delay.
+			time.Sleep(12 * time.Second)
 			r := pull(t, s.url+"/whep")
 			read(t, r, 500)
 			got := read(t, r, 10)
