@@ -20,15 +20,15 @@ const (
 	failingAfter = 5 * time.Second
 )
 
-// rtpAudioFormat returns the format of a playout.Program's AudioCodec, or nil for "".
+// rtpAudioFormat returns the format of a playout.Program's AudioCodec, or nil if WHIP cannot carry it.
 func rtpAudioFormat(codec string) *bridge.Format {
 	switch {
-	case codec == "":
-		return nil
 	case strings.EqualFold(codec, frames.Opus):
 		return &bridge.Format{Codec: frames.Opus, Rate: playout.AudioRate, Channels: 2}
+	case codec == frames.PCMU, codec == frames.PCMA:
+		return &bridge.Format{Codec: codec, Rate: 8000, Channels: 1}
 	}
-	return &bridge.Format{Codec: codec, Rate: 8000, Channels: 1}
+	return nil
 }
 
 // aacTrack makes AAC in which each frame begins where the previous one ends. It is silent

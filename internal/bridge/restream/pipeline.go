@@ -186,14 +186,20 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
 	if p.videoErr = videoErr; videoErr != nil {
 		p.video.current = nil
 	}
-	if p.carriesAudio() && !p.video.lagsBehind(program) {
+	switch {
+	case p.video.lagsBehind(program):
+	case p.carriesAudio():
 		p.audio = p.inputs.open(ctx, program.Audio, program.Session)
+	default:
+		p.audio = nil
 	}
 	p.inputs.retain(p.audio, p.video.current, p.video.target)
 	return nil
 }
 
-func (p *pipeline) carriesAudio() bool { return p.hasAAC || !p.muxed }
+func (p *pipeline) carriesAudio() bool {
+	return p.hasAAC || !p.muxed && rtpAudioFormat(p.program.AudioCodec) != nil
+}
 
 // startWithoutPicture starts the connection if no keyframe is to be expected. It returns an
 // error if the destination would lack the video, or get nothing.

@@ -194,6 +194,16 @@ func TestCodecChanges(t *testing.T) {
 	})
 }
 
+func TestG722DoesNotStopTheVideo(t *testing.T) {
+	inStudio(t, func(s *studio) {
+		s.publish("main", &stream{tag: "a"}, &stream{codec: frames.G722})
+		s.push("http", "")
+		pass(time.Second)
+		s.wantTrack(true, "a")
+		s.wantReports("idle", "connecting", "live audio-codec")
+	})
+}
+
 func TestSlowHandshake(t *testing.T) {
 	inStudio(t, func(s *studio) {
 		s.stall.Store(int64(5 * time.Second))

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 )
 
 // States of a destination, as in the API.
@@ -22,7 +23,7 @@ var (
 	errTooSlow       = errors.New("the destination does not keep up")
 	errVideoCodec    = errors.New("the video is not H264, and the room does not transcode it")
 	errBFrames       = errors.New("the video has B-frames, and the room does not transcode it")
-	errAudioCodec    = errors.New("ffmpeg, which converts the audio to AAC, is missing or failing")
+	errAudioCodec    = errors.New("ffmpeg does not convert the audio to AAC, or WHIP cannot carry its codec")
 )
 
 // CauseOf returns the API's name for an error of Push, or "" if nothing has failed.
@@ -40,11 +41,11 @@ func CauseOf(err error) string {
 		return "stream-malformed"
 	case errors.Is(err, errTooSlow):
 		return "too-slow"
-	case errors.Is(err, errVideoCodec):
+	case errors.Is(err, errVideoCodec), errors.Is(err, rtc.ErrVideoCodec):
 		return "video-codec"
 	case errors.Is(err, errBFrames):
 		return "b-frames"
-	case errors.Is(err, errAudioCodec):
+	case errors.Is(err, errAudioCodec), errors.Is(err, rtc.ErrAudioCodec):
 		return "audio-codec"
 	}
 	return "unreachable"

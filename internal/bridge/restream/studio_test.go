@@ -171,6 +171,8 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 		switch v.codec {
 		case frames.Opus:
 			codec, interval = webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2}, 20*time.Millisecond
+		case frames.G722:
+			codec = webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeG722, ClockRate: 8000}
 		case frames.VP8:
 			codec.MimeType = webrtc.MimeTypeVP8
 		}
@@ -179,6 +181,7 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 		}
 		source := frameio.NewSource(codec, func() { v.asked.Store(true) })
 		track := source.TrackConfig()
+		track.Kind, _, _ = strings.Cut(codec.MimeType, "/")
 		track.RID = v.rid
 		v.track, err = claim.AddTrack(track, source)
 		s.must(err)

@@ -31,7 +31,7 @@ func pulledCodecs() []webrtc.RTPCodecCapability {
 // generator does not see.
 func newMediaEngine(codecs []webrtc.RTPCodecCapability) (*webrtc.MediaEngine, error) {
 	media := &webrtc.MediaEngine{}
-	static := map[string]webrtc.PayloadType{webrtc.MimeTypePCMU: 0, webrtc.MimeTypePCMA: 8, webrtc.MimeTypeG722: 9} // RFC 3551 section 6
+	static := map[string]webrtc.PayloadType{webrtc.MimeTypePCMU: 0, webrtc.MimeTypePCMA: 8} // RFC 3551 section 6
 	for i, codec := range codecs {
 		payloadType, ok := static[codec.MimeType]
 		if !ok {

@@ -25,8 +25,9 @@ import (
 
 const (
 	setupTimeout      = 2 * bridge.SilenceTimeout // for HTTP, ICE and DTLS together
-	deleteTimeout     = 2 * time.Second
 	keepAliveInterval = time.Second
+	// deleteTimeout is short, because a stopping node waits for it. The request only has to be sent.
+	deleteTimeout = 500 * time.Millisecond
 	// historySize is how many packets of a track can be retransmitted. It is a power of two.
 	historySize = 2048
 	// maxStreams limits the buffers that pion creates, one for each SSRC in RTP and in RTCP.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -217,10 +218,45 @@ func TestEnd(t *testing.T) {
 
 func TestRetransmissionsAreLimited(t *testing.T) {
 	var h history
-	h.add(&rtp.Packet{})
-	if h.take(historySize) != nil || h.take(0) == nil || h.take(0) != nil {
+	packet := must((&rtp.Packet{Payload: []byte("x")}).Marshal())
+	h.add(packet)
+	if h.take(nil, 1) != nil || h.take(nil, historySize) != nil || !bytes.Equal(h.take(nil, 0), packet) || h.take(nil, 0) != nil {
 		t.Error("want one retransmission, of the packet that was sent")
 	}
+	if n := testing.AllocsPerRun(10, func() { h.add(packet) }); n != 0 {
+		t.Errorf("got %v allocations, want the packet's buffer to be reused", n)
+	}
+}
+
+func TestUnusableFrameIsSkipped(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		s := newServer(t)
+		w, large := s.publish(t, opus, nil), newFrame(opus, 0, true)
+		large.Data = make([]byte, 1276) // 20 ms at 510 kbit/s
+		if err := w.Write(large); err != nil {
+			t.Errorf("got %v, want the stream to continue", err)
+		}
+		read(t, pull(t, s.url+"/whep"), 5)
+	})
+}
+
+// A node waits for Close when it stops.
+func TestCloseWithoutResponse(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		s := newServer(t)
+		silent := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		address := s.proxy(t, func(h http.Header, body string) string {
+			h.Set("Location", silent)
+			return body
+		})
+		w := must(Push(t.Context(), newDialer(t, "127.0.0.1"), remote(address+"/whip"), opus, nil))
+		time.Sleep(time.Second)
+		began := time.Now()
+		if w.Close(); time.Since(began) > 500*time.Millisecond {
+			t.Errorf("Close took %v, want at most 500 ms", time.Since(began))
+		}
+		testwait.Within(t, time.Second, "DTLS to end the session", func() bool { return len(s.sessions.List()) == 0 })
+	})
 }
 
 func TestAlignAcrossWraparound(t *testing.T) {

@@ -17,6 +17,12 @@ import (
 // maxDrift is how far the frames' times may stray from the clock of the sender reports.
 const maxDrift = time.Second
 
+// Errors of Push for an answer that lacks a track's codec.
+var (
+	ErrAudioCodec = errors.New("the server does not accept the audio codec")
+	ErrVideoCodec = errors.New("the server does not accept the video codec")
+)
+
 // Push publishes to a WHIP server, with the secret as the bearer token. Either format may be
 // nil, and their codecs cannot change. ctx bounds only the setup. The Writer also has a method
 // KeyframeRequests() <-chan struct{}.
@@ -77,11 +83,11 @@ func (w *writer) Write(f bridge.Frame) error {
 	if epoch := w.epoch.Load(); epoch == nil || (time.Since(*epoch)-f.DTS).Abs() > maxDrift {
 		w.epoch.Store(new(time.Now().Add(-f.DTS)))
 	}
-	err := s.source.WriteFrame(s.timestamp(f.PTS), f.Data)
-	if errors.Is(err, frameio.ErrFull) {
-		return nil // the server sees a loss, and requests a keyframe
+	// A frame that does not fit the queue or a packet is like a loss. Reconnecting would lose more.
+	if err := s.source.WriteFrame(s.timestamp(f.PTS), f.Data); err != nil && f.Format.Video {
+		w.requestKeyframe()
 	}
-	return err
+	return nil
 }
 
 // KeyframeRequests receives a value when the server needs a keyframe. Unread requests are

@@ -1,14 +1,13 @@
 package rtc
 
 import (
-	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pion/rtcp"
-	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 	"golang.org/x/time/rate"
 
@@ -18,6 +17,7 @@ import (
 const (
 	streamID       = "sluice" // pion also announces it as the CNAME
 	reportInterval = time.Second
+	headerSize     = 12 // of RTP without extensions
 	// A keyframe is paced at about 90 Mbit/s, so that it does not overflow the queues on its path.
 	packetsPerSecond, packetsPerBurst = 10000, 32
 )
@@ -48,7 +48,7 @@ func (s *sender) start(c *connection) (err error) {
 	if s.track, err = webrtc.NewTrackLocalStaticRTP(s.codec, kindOf(s.codec).String(), streamID); err != nil {
 		return err
 	}
-	transceiver, err := c.pc.AddTransceiverFromTrack(s.track, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
+	transceiver, err := c.pc.AddTransceiverFromTrack(localTrack{s.track}, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
 	if err != nil {
 		return err
 	}
@@ -63,21 +63,35 @@ func (s *sender) start(c *connection) (err error) {
 	return nil
 }
 
+// localTrack says which kind of codec the answer lacks, which pion does not.
+type localTrack struct{ webrtc.TrackLocal }
+
+func (t localTrack) Bind(c webrtc.TrackLocalContext) (webrtc.RTPCodecParameters, error) {
+	switch codec, err := t.TrackLocal.Bind(c); {
+	case err == nil:
+		return codec, nil
+	case t.Kind() == webrtc.RTPCodecTypeAudio:
+		return codec, ErrAudioCodec
+	default:
+		return codec, ErrVideoCodec
+	}
+}
+
 // sendPackets treats a failed write as a loss. ICE notices if the path stays broken.
 func (s *sender) sendPackets(pc *webrtc.PeerConnection) {
 	pacer := rate.NewLimiter(packetsPerSecond, packetsPerBurst)
 	report, reported := rtcp.SenderReport{SSRC: s.ssrc}, time.Time{}
 	buffer := make([]byte, maxPacket)
 	for {
-		p := &rtp.Packet{}
-		if n, err := s.source.Read(buffer); err != nil || p.Unmarshal(bytes.Clone(buffer[:n])) != nil {
+		n, err := s.source.Read(buffer)
+		if err != nil {
 			return
 		}
-		time.Sleep(pacer.Reserve().Delay())
-		s.history.add(p)
-		_ = s.track.WriteRTP(p)
+		time.Sleep(pacer.ReserveN(time.Now(), 1).Delay())
+		s.history.add(buffer[:n])
+		_, _ = s.track.Write(buffer[:n])
 		report.PacketCount++
-		report.OctetCount += uint32(len(p.Payload))
+		report.OctetCount += uint32(n - headerSize)
 		if now := time.Now(); now.Sub(reported) >= reportInterval {
 			reported, report.NTPTime, report.RTPTime = now, ntpTime(now), s.timestamp(now.Sub(*s.epoch.Load()))
 			_ = pc.WriteRTCP([]rtcp.Packet{&report, rtcp.NewCNAMESourceDescription(s.ssrc, streamID)})
@@ -103,10 +117,11 @@ func (s *sender) readFeedback(from *webrtc.RTPSender) {
 }
 
 func (s *sender) retransmit(pairs []rtcp.NackPair) {
+	buffer := make([]byte, maxPacket)
 	for _, pair := range pairs {
 		for seq := range pair.Range {
-			if p := s.history.take(seq); p != nil {
-				_ = s.track.WriteRTP(p)
+			if p := s.history.take(buffer, seq); p != nil {
+				_, _ = s.track.Write(p)
 			}
 		}
 	}
@@ -116,24 +131,28 @@ func (s *sender) retransmit(pairs []rtcp.NackPair) {
 // them, so that a server can at most double the traffic.
 type history struct {
 	mu      sync.Mutex // guards the fields below
-	packets [historySize]*rtp.Packet
+	packets [historySize][]byte
 	budget  int
 }
 
-func (h *history) add(p *rtp.Packet) {
+func sequenceOf(packet []byte) uint16 { return binary.BigEndian.Uint16(packet[2:]) }
+
+// add copies a packet over the oldest one.
+func (h *history) add(p []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.packets[p.SequenceNumber%historySize], h.budget = p, min(h.budget+1, historySize)
+	slot := &h.packets[sequenceOf(p)%historySize]
+	*slot, h.budget = append((*slot)[:0], p...), min(h.budget+1, historySize)
 }
 
-// take returns a packet to retransmit, or nil.
-func (h *history) take(seq uint16) *rtp.Packet {
+// take returns a packet to retransmit, copied to buffer, or nil.
+func (h *history) take(buffer []byte, seq uint16) []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.packets[seq%historySize]
-	if p == nil || p.SequenceNumber != seq || h.budget == 0 {
+	if p == nil || sequenceOf(p) != seq || h.budget == 0 {
 		return nil
 	}
 	h.budget--
-	return p
+	return append(buffer[:0], p...)
 }

@@ -20,10 +20,7 @@ import (
 
 const maxHeaders = 64 << 10 // bytes in a response
 
-var (
-	errHTTP  = errors.New("the server gave no valid HTTP response, or an unusable redirect")
-	errCodec = errors.New("the server does not accept the codec")
-)
+var errHTTP = errors.New("the server gave no valid HTTP response, or an unusable redirect")
 
 // signaling is the http.RoundTripper of one session. Its requests are sequential.
 type signaling struct {
@@ -102,8 +99,10 @@ func markErrors(dial dialFunc) dialFunc {
 
 // redact replaces an error of session.Client, which may quote the URL or the server.
 func redact(err error) error {
-	if errors.Is(err, webrtc.ErrUnsupportedCodec) {
-		return errCodec
+	for _, known := range []error{ErrAudioCodec, ErrVideoCodec} {
+		if errors.Is(err, known) {
+			return known
+		}
 	}
 	if e, ok := errors.AsType[dialError](err); ok {
 		return e.error

@@ -114,7 +114,8 @@ func TestAnswers(t *testing.T) {
 		"silent":      {candidate, "a=candidate:9 1 udp 1 127.0.0.1 5001 typ host", os.ErrDeadlineExceeded},
 		"too large":   {candidate, "$0\r\na=" + strings.Repeat("a", maxAnswer), bridge.ErrMalformed},
 		"no password": {`a=ice-pwd`, "a=" + secret, bridge.ErrMalformed},
-		"other codec": {`H264`, secret, errCodec},
+		"other video": {`H264`, secret, ErrVideoCodec},
+		"other audio": {`opus`, secret, ErrAudioCodec},
 		"fingerprint": {`sha-256 .{23}`, "sha-256 00:00:00:00:00:00:00:00", bridge.ErrTLS},
 	} {
 		sim.Run(t, func(t *testing.T) {
