@@ -3,6 +3,7 @@
  * @module
  */
 /** @import { View } from '../assets/meet/tiles/tiles.js' */
+import { modelFor } from './model.js';
 import { viewsOf } from '../assets/meet/view.js';
 import { Paging, pageSize } from '../assets/meet/tiles/paging.js';
 import { emptyRoom } from '../assets/client/room/roster.js';
@@ -123,9 +124,9 @@ function placeholders() {
     ],
     publications: [published('ann', 'ann'), published('door', 'ann')],
   };
-  const own = { name: 'Me', key: 'me', microphone: true, videoOn: true, sharing: false, isOwn: () => false };
+  const own = { name: 'Me', microphone: true, videoOn: true, sharing: false };
   /** @param {import('../assets/client/room/roster.js').Room} now */
-  const tiles = (now) => viewsOf(now, own, { speaking: null, grades: new Map() });
+  const tiles = (now) => viewsOf(modelFor(now, 'me'), own);
   equal('tiles', tiles(room).map((v) => [v.name, v.hand, v.microphone, Boolean(v.placeholder)]), [
     ['You', true, true, false], ['ann', true, false, false], ['ben', false, false, true], ['door', false, true, false],
   ]);

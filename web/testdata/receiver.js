@@ -126,7 +126,7 @@ async function move() {
 }
 
 async function shrinking() {
-  const receiver = new Receiver({ own: [], membership: newMembership(), elements });
+  const receiver = new Receiver({ own: [], membership: newMembership(), elements, encrypting: null });
   const speakers = () => receiver.connections.filter((connection) => connection instanceof SpeakerPlayer).length;
   receiver.update([...'abcdefghijklm'].map(published));
   receiver.show(new Map());

@@ -51,7 +51,7 @@ async function join(respond) {
   };
   const membership = new Membership({ base, room: 'hall', identity: 'me' });
   await membership.join();
-  const call = new Call({ membership, name: 'Me', elements });
+  const call = new Call({ membership, name: 'Me', elements, encrypting: null });
   return { gateway, membership, call, token: () => membership.token };
 }
 

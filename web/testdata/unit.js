@@ -5,6 +5,9 @@
 /** @import { Announced } from '../assets/client/layers.js' */
 /** @import { RoomEvent } from '../assets/client/room/roster.js' */
 /** @import { Flow, Report, Stat } from '../assets/client/stats.js' */
+import { modelFor } from './model.js';
+import { changes } from '../assets/meet/news.js';
+import * as ends from '../assets/client/room/notices.js';
 
 /** @template T @typedef {T extends Function ? T : {[K in keyof T]?: Sparse<T[K]>}} Sparse */
 
@@ -58,7 +61,7 @@ export async function run() {
   (await import('./direct.js')).directRules(equal);
   (await import('./charts.js')).charts(equal);
   media(await import('../assets/client/publisher/media.js'));
-  callNotices(await import('../assets/client/room/notices.js'), await import('../assets/client/problem.js'));
+  callNotices(await import('../assets/meet/notices.js'), await import('../assets/client/problem.js'));
   views(await import('../assets/meet/view.js'), await import('../assets/meet/tiles/tiles.js'), await import('../assets/client/room/roster.js'));
   return failures;
 }
@@ -319,14 +322,14 @@ function roster(m) {
   equal('one person for all their sessions', m.people(more).map((p) => [p.key, p.camera?.publication ?? null, p.screen?.publication ?? null, p.sessions.length]), [
     ['ann-000001', 'ann-000001', 'ann-000001-screen', 1], ['ben-000002', 'ben-000002', null, 2], ['cat', null, null, 1],
   ]);
-  equal('changes are announced', m.changes(m.people(start), m.people(more), 'me'), ['Ann shares a screen.', 'Ben joined.', 'Cat joined.']);
-  equal('own changes are not announced', m.changes(m.people(start), m.people(more), 'ben-000002'), ['Ann shares a screen.', 'Cat joined.']);
+  equal('changes are announced', changes(modelFor(start, 'me').participants, modelFor(more, 'me').participants), ['Ann shares a screen.', 'Ben joined.', 'Cat joined.']);
+  equal('own changes are not announced', changes(modelFor(start, 'ben-000002').participants, modelFor(more, 'ben-000002').participants), ['Ann shares a screen.', 'Cat joined.']);
   const less = applyEvents(m, [
     wireEvent('publication.stopped', publicationData('ann-000001-screen')), wireEvent('publication.stopped', publicationData('ben-000002')),
     wireEvent('session.left', { session: 's-ben-000002', role: 'publisher', cause: 'deleted' }), wireEvent('session.left', { session: 'v1', role: 'viewer' }),
   ], more);
   equal('a participant who left is removed', m.people(less).map((p) => [p.key, p.screen]), [['ann-000001', null], ['cat', null]]);
-  equal('leaving is announced', m.changes(m.people(more), m.people(less), 'me'), ['Ann no longer shares a screen.', 'Ben left.']);
+  equal('leaving is announced', changes(modelFor(more, 'me').participants, modelFor(less, 'me').participants), ['Ann no longer shares a screen.', 'Ben left.']);
 
   const muted = applyEvents(m, [wireEvent('publication.muted', { publication: 'ben-000002', session: 'x', muted: { audio: true, video: false } })], more);
   const ben = muted.publications.find((p) => p.publication === 'ben-000002');
@@ -390,14 +393,14 @@ function speaker({ SpeakerDetector }) {
 }
 
 /** @param {typeof import('../assets/client/room/quality.js')} quality */
-function quality({ grade, worst, UNKNOWN_GRADE, LOST_GRADE }) {
+function quality({ grade, worst }) {
   /** @param {number | null} loss @param {number | null} rttMs @returns {Flow} */
   const flow = (loss, rttMs, audio = 0) => partial({ video: { loss }, audio: { loss: audio }, rttMs });
-  equal('grades', [flow(0, 20), flow(0.05, 20), flow(0.01, 400), flow(0.2, 20), flow(0, 900), flow(0, 20, 0.12), flow(null, null)].map((f) => grade(f, true).text),
-    ['Good', 'Fair', 'Fair', 'Poor', 'Poor', 'Poor', 'Good']);
-  equal('no connection', grade(flow(0, 1), false), LOST_GRADE);
-  equal('nothing measured', [grade(null, true), grade(partial({ video: null, audio: null }), true), worst([])], [UNKNOWN_GRADE, UNKNOWN_GRADE, UNKNOWN_GRADE]);
-  equal('the worst', worst([grade(flow(0, 1), true), grade(flow(0.2, 1), true), grade(flow(0.04, 1), true)]).bars, 1);
+  equal('grades', [flow(0, 20), flow(0.05, 20), flow(0.01, 400), flow(0.2, 20), flow(0, 900), flow(0, 20, 0.12), flow(null, null)].map((f) => grade(f, true)),
+    ['good', 'fair', 'fair', 'poor', 'poor', 'poor', 'good']);
+  equal('no connection', grade(flow(0, 1), false), 'lost');
+  equal('nothing measured', [grade(null, true), grade(partial({ video: null, audio: null }), true), worst([])], ['measuring', 'measuring', 'measuring']);
+  equal('the worst', worst([grade(flow(0, 1), true), grade(flow(0.2, 1), true), grade(flow(0.04, 1), true)]), 'poor');
 }
 
 /** @param {typeof import('../assets/client/roomevents.js')} roomevents */
@@ -486,7 +489,7 @@ function media(m) {
   else localStorage.setItem('sluice.meet', saved);
 }
 
-/** @param {typeof import('../assets/client/room/notices.js')} m @param {typeof import('../assets/client/problem.js')} problem */
+/** @param {typeof import('../assets/meet/notices.js')} m @param {typeof import('../assets/client/problem.js')} problem */
 function callNotices(m, { Problem }) {
   /** @param {number} status @param {string} name @param {boolean} tried */
   const join = (status, name, tried) => {
@@ -501,10 +504,10 @@ function callNotices(m, { Problem }) {
     const notice = m.noticeForJoin(new Problem({ status }), false);
     equal(`notice for a join with ${status}`, Boolean(notice.title && notice.next), true);
   }
-  equal('end causes', ['kicked', 'token-revoked', 'room-ended', 'deleted', 'consent-lost', undefined].map((cause) => m.noticeForEnd(cause)?.title ?? null),
-    [m.NOTICES.kicked.title, m.NOTICES.revoked.title, m.NOTICES.ended.title, null, null, null]);
-  equal('rejections during a call', /** @type {const} */ ([[403, 'room-locked'], [401, 'token-revoked'], [404, ''], [403, '']]).map(([status, name]) => m.noticeForRejection(new Problem({ status, name })).title),
-    [m.NOTICES.locked.title, m.NOTICES.revoked.title, m.NOTICES.ended.title, m.NOTICES.expired.title]);
+  equal('end causes', ['kicked', 'token-revoked', 'room-ended', 'deleted', 'consent-lost', undefined].map((cause) => ends.noticeForEnd(cause)?.title ?? null),
+    [ends.NOTICES.kicked.title, ends.NOTICES.revoked.title, ends.NOTICES.ended.title, null, null, null]);
+  equal('rejections during a call', /** @type {const} */ ([[403, 'room-locked'], [401, 'token-revoked'], [404, ''], [403, '']]).map(([status, name]) => ends.noticeForRejection(new Problem({ status, name })).title),
+    [m.NOTICES.locked.title, ends.NOTICES.revoked.title, ends.NOTICES.ended.title, ends.NOTICES.expired.title]);
 }
 
 /** @param {typeof import('../assets/meet/view.js')} m @param {typeof import('../assets/meet/tiles/tiles.js')} tiles @param {typeof import('../assets/client/room/roster.js')} rosters */
@@ -513,17 +516,16 @@ function views(m, tiles, rosters) {
     sessions: [], publications: [publicationData('me', 'me', 'Me', { muted: { audio: true, video: false } }), publicationData('ann', 'ann', 'Ann'), publicationData('ann-screen', 'ann', 'Ann')],
   })]);
   /** @type {import('../assets/meet/view.js').LocalState} */
-  const own = { name: 'Me', key: 'me', microphone: true, videoOn: false, sharing: false, isOwn: (p) => p === 'me' || p === 'me-screen' };
-  /** @type {Parameters<typeof m.viewsOf>[2]} */
-  const monitor = { speaking: 'ann', grades: new Map([['ann', { bars: 2, text: 'Fair' }]]) };
-  const shown = m.viewsOf(room, own, monitor);
+  const own = { name: 'Me', microphone: true, videoOn: false, sharing: false };
+  const call = modelFor(room, 'me', { speaking: 'ann', grades: new Map([['ann', 'fair']]) });
+  const shown = m.viewsOf(call, own);
   equal('tiles', shown.map((v) => [v.id, v.name, v.kind, v.own, v.videoOn, v.muted.audio, v.speaking, v.grade?.text ?? '']), [
     [':camera', 'You', 'camera', true, false, true, false, ''],
     ['ann', 'Ann', 'camera', false, true, false, true, 'Fair'],
     ['ann-screen', 'Ann', 'screen', false, true, false, false, ''],
   ]);
-  equal('own screen', m.viewsOf(room, { ...own, sharing: true }, monitor).map((v) => v.id), [':camera', ':screen', 'ann', 'ann-screen']);
-  equal('the list', m.peopleOf(room, own, shown).map((p) => [p.name, p.own, p.views.length]), [['Me', true, 1], ['Ann', false, 2]]);
+  equal('own screen', m.viewsOf(call, { ...own, sharing: true }).map((v) => v.id), [':camera', ':screen', 'ann', 'ann-screen']);
+  equal('the list', m.peopleOf(call, own, shown).map((p) => [p.name, p.own, p.views.length]), [['Me', true, 1], ['Ann', false, 2]]);
   equal('a screen takes the stage', tiles.onStage(shown, ''), 'ann-screen');
   equal('a pinned tile takes the stage', tiles.onStage(shown, 'ann'), 'ann');
   equal('a removed tile leaves the stage', tiles.onStage(shown.slice(0, 2), 'ann-screen'), '');

@@ -1,4 +1,5 @@
 // The fields of the HTTP API that the pages read. openapi.yaml is the reference.
+import type { PhoneCall } from './sluice.js';
 import type { Layer } from '../assets/client/layers.js';
 
 export interface List<T> {
@@ -303,16 +304,6 @@ export interface Presence {
 }
 
 // A call, as one of its parties sees it.
-export interface Call {
-  id: string;
-  state: string;
+export interface Call extends PhoneCall {
   version: number;
-  from: string;
-  name?: string;
-  to: string[];
-  parties: { identity: string; state: string }[];
-  room: string;
-  direct: string;
-  data?: { video?: unknown };
-  created: string;
 }

@@ -5,7 +5,7 @@
  */
 import { Backoff } from './backoff.js';
 import { reconnectURL, listen } from './sessionevents.js';
-import { createPeerConnection, isEncrypting } from './peerconnection.js';
+import { createPeerConnection } from './peerconnection.js';
 import { Problem, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
 import { mediaAddresses } from './sdp.js';
 import { openSession } from './session.js';
@@ -115,6 +115,8 @@ export class Connection extends EventTarget {
   answer = '';
   /** Whether another session is being opened or is about to take over. */
   replacing = false;
+  /** @type {import('./peerconnection.js').Encrypting} an encrypted call sets it before start() */
+  encrypting = null;
   facts = newDiagnostics();
 
   /**
@@ -303,7 +305,7 @@ export class Connection extends EventTarget {
     const t0 = performance.now();
     const elapsed = () => Math.round(performance.now() - t0);
     if (first) Object.assign(facts, { attempts: facts.attempts + 1, t0 });
-    const pc = createPeerConnection({ bundlePolicy: 'max-bundle' });
+    const pc = createPeerConnection({ bundlePolicy: 'max-bundle' }, this.encrypting);
     if (first) {
       this.pc = pc;
       this.answer = '';
@@ -323,7 +325,7 @@ export class Connection extends EventTarget {
       const offer = await pc.createOffer();
       const sdp = this.#options.offered(offer.sdp ?? '');
       // Send the offer before setting it locally: the gateway is ICE-lite and needs no candidates.
-      session = await openSession(url, sdp, { token: await this.#options.token(), signal, encrypting: isEncrypting() });
+      session = await openSession(url, sdp, { token: await this.#options.token(), signal, encrypting: this.encrypting !== null });
       if (first) {
         this.#session = session;
         facts.answerMs = elapsed();

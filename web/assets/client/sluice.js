@@ -3,3 +3,4 @@
  * @module
  */
 export * from './player.js';
+export { Phone, Room } from './room/index.js';

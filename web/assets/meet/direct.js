@@ -1,35 +1,21 @@
 /**
- * Direct connections on the /meet page, and the badge that shows them.
+ * The badge of a direct call.
  * @module
  */
-import { Direct } from '../client/direct/direct.js';
 import { bitrateText } from '../client/format.js';
 import { $, setText, show } from '../shared/ui.js';
 
 /** @param {import('./meeting.js').Meeting} meeting */
-export function connectDirectly(meeting) {
-  /** @type {Direct | null} */
-  let direct = null;
-  meeting.on('start', (call) => {
-    if (!meeting.membership) return;
-    direct = new Direct(call, meeting.membership);
-    direct.addEventListener('change', () => drawBadge(direct));
-  });
-  meeting.on('end', () => {
-    direct?.stop();
-    direct = null;
-    drawBadge(null);
-  });
+export function showDirect(meeting) {
+  meeting.on('draw', (call) => drawBadge(call.direct));
+  meeting.on('end', () => drawBadge(null));
 }
 
-/** Shows whether media travels directly, and what that costs the user's uplink. @param {Direct | null} direct */
+/** Shows whether media travels directly, and what that costs the user's uplink. @param {import('../../types/sluice.js').Room['direct']} direct */
 function drawBadge(direct) {
-  const paths = direct?.paths ?? [];
-  const { copies = 0, bitrate = 0 } = direct?.meter ?? {};
-  const visible = paths.some(({ path }) => path === 'direct') || (copies > 0 && direct?.plan.mode === 'direct');
-  show($('direct'), visible);
-  if (!visible) return;
-  const partly = paths.some(({ path }) => path !== 'direct');
+  show($('direct'), direct !== null);
+  if (!direct) return;
+  const { partly, copies, bitrate } = direct;
   setText($('direct-state'), partly ? 'Partly direct' : 'Direct');
   setText($('direct-uplink'), copies > 1 ? `${copies} × ${bitrateText(bitrate)}` : '');
   $('direct').title = [

@@ -2,36 +2,30 @@
  * End-to-end encryption on the /meet page: the key of its link, the badge with the key's code, and the notices.
  * @module
  */
-/** @import { Message } from '../client/room/roster.js' */
 /** @import { Notice } from '../client/problem.js' */
-import { CallKey, generateKey, isKey } from '../client/encryption/key.js';
+import { Room } from '../client/room/index.js';
 import { announce, writeNotice } from './status.js';
-import { canEncrypt, startEncryption } from '../client/encryption/encryption.js';
+import { asProblem } from '../client/problem.js';
 import { keyInLink } from '../client/links.js';
-import { $, $button, setText, show } from '../shared/ui.js';
+import { $, setText, show } from '../shared/ui.js';
 
 const MISMATCH_MS = 3000; // how long the notice outlasts the last dropped frame
 
-/** @satisfies {Record<string, Notice>} */
+/** @type {Record<string, Notice>} by problem */
 const NOTICES = {
-  missing: {
+  'room-encrypted': {
     title: 'This call is end-to-end encrypted, and your link has no key.',
     detail: 'Ask a participant for the complete link.',
     next: 'If you are the one who starts the call, create a key, and invite the others from inside the call.',
   },
-  malformed: { title: 'The key in this link is damaged.', detail: 'The link may have been cut off.', next: 'Ask a participant for the complete link.' },
-  unsupported: { title: 'This browser cannot join an end-to-end encrypted call.', detail: '', next: 'Use a current version of Chrome, Edge or Firefox, and an https link.' },
-  failed: { title: 'The encryption could not be started.', detail: 'Nothing was sent.', next: 'Reload the page.' },
-  turnedOn: { title: 'This room is now end-to-end encrypted.', detail: '', next: 'Ask its host for a link with the key.' },
+  'key-invalid': { title: 'The key in this link is damaged.', detail: 'The link may have been cut off.', next: 'Ask a participant for the complete link.' },
+  'encryption-unsupported': { title: 'This browser cannot join an end-to-end encrypted call.', detail: '', next: 'Use a current version of Chrome, Edge or Firefox, and an https link.' },
+  'encryption-failed': { title: 'The encryption could not be started.', detail: 'Nothing was sent.', next: 'Reload the page.' },
 };
 
-/** CallEncryption encrypts the call whenever the link has a key, whatever the gateway says about the room. */
+/** CallEncryption provides the key of the link, and shows what the call does with it. */
 export class CallEncryption {
   #meeting;
-  /** @type {CallKey | null} set once all new connections are encrypted */
-  #key = null;
-  /** @type {WeakMap<Message, Promise<Message>>} */
-  #decrypted = new WeakMap();
   #mismatchTimer = 0;
 
   /** @param {import('./meeting.js').Meeting} meeting */
@@ -39,70 +33,46 @@ export class CallEncryption {
     this.#meeting = meeting;
     $('encrypted').addEventListener('click', () => $('encryption-dialog', HTMLDialogElement).showModal());
     $('create-key').addEventListener('click', () => this.#createKey());
-    meeting.on('start', () => {
-      const { membership } = meeting;
-      membership?.addEventListener('renewed', () => { if (membership.joined?.e2ee && !this.#key) meeting.end(NOTICES.turnedOn); });
-    });
+    meeting.onCall('keymismatch', () => this.#showMismatch());
   }
 
-  /** Starts to encrypt if the link has a key. If that fails, it shows why, and admits() refuses. */
+  /** The key for a Room, which refuses a malformed one. */
+  get key() {
+    return keyInLink() ?? undefined;
+  }
+
+  /** Shows the code of the link's key, or why that cannot be used. */
   async start() {
-    const text = keyInLink();
+    const { key } = this;
     // Browsers do not reload for a link that differs from the open page only in its fragment.
-    window.onhashchange = () => { if (keyInLink() !== text) location.reload(); };
-    if (text === null) return;
-    if (!isKey(text)) return showObstacle(NOTICES.malformed);
-    if (!canEncrypt()) return showObstacle(NOTICES.unsupported);
-    $button('join').disabled = true;
+    window.onhashchange = () => { if (this.key !== key) location.reload(); };
+    if (key === undefined) return;
     try {
-      const key = await CallKey.parse(text, this.#meeting.room);
-      const code = await key.code();
-      await startEncryption(key, () => this.#showMismatch());
-      this.#key = key;
+      const code = await Room.keyCode(key, this.#meeting.room);
       for (const element of document.querySelectorAll('.key-code')) setText(/** @type {HTMLElement} */ (element), code);
-    } catch {
-      return showObstacle(NOTICES.failed);
+      show($('encrypted'), true);
+      showObstacle(null);
+    } catch (error) {
+      if (!this.explain(error)) showObstacle(NOTICES['encryption-failed']);
     }
-    $button('join').disabled = false;
-    show($('encrypted'), true);
-    return showObstacle(null);
   }
 
-  /**
-   * Reports whether the call may start. If not, it gives up the membership, and the lobby says why.
-   * @param {import('../client/room/membership.js').Membership} membership
-   */
-  admits(membership) {
-    const hasKey = keyInLink() !== null;
-    if (this.#key || (!hasKey && !membership.joined?.e2ee)) return true;
-    membership.stop();
-    if (!hasKey) showObstacle(canEncrypt() ? NOTICES.missing : NOTICES.unsupported);
-    return false;
-  }
-
-  /** @param {string} text @returns {Promise<string>} what to send as a chat message */
-  async encrypt(text) {
-    return this.#key ? this.#key.encryptText(text) : text;
-  }
-
-  /** @param {Message[]} messages @returns {Promise<Message[]>} them with the text to show */
-  async decrypt(messages) {
-    const key = this.#key;
-    if (!key) return messages;
-    return Promise.all(messages.map((message) => {
-      const plain = this.#decrypted.get(message) ?? key.decryptText(message.data.text ?? '').then((text) => ({ ...message, data: { ...message.data, text } }));
-      this.#decrypted.set(message, plain);
-      return plain;
-    }));
+  /** Shows an error if it concerns encryption. @param {unknown} error @returns {boolean} whether it does */
+  explain(error) {
+    const notice = NOTICES[asProblem(error).problem];
+    if (!notice) return false;
+    show($('encrypted'), false);
+    showObstacle(notice);
+    return true;
   }
 
   async #createKey() {
     if (keyInLink() !== null) return; // a double click
     const fragment = new URLSearchParams(location.hash.slice(1));
-    fragment.set('key', generateKey());
+    fragment.set('key', Room.generateKey());
     history.replaceState(history.state, '', `#${fragment}`);
     await this.start();
-    if (this.#key) $('entry', HTMLFormElement).requestSubmit();
+    $('entry', HTMLFormElement).requestSubmit();
   }
 
   #showMismatch() {
@@ -118,5 +88,5 @@ export class CallEncryption {
 function showObstacle(notice) {
   show($('no-key'), notice !== null);
   writeNotice('no-key', notice);
-  show($('create-key'), notice === NOTICES.missing);
+  show($('create-key'), notice === NOTICES['room-encrypted']);
 }

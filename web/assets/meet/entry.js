@@ -2,11 +2,11 @@
  * The form that joins a call, and the waiting room as a guest sees it.
  * @module
  */
-import { noticeForJoin, noticeForWaiting } from '../client/room/notices.js';
+import { noticeForJoin, noticeForWaiting } from './notices.js';
 import { setStatus, writeNotice } from './status.js';
 import { TabValue } from '../shared/credentials.js';
 import { saveChoice } from '../client/publisher/media.js';
-import { Membership, identityFor } from '../client/room/membership.js';
+import { Room, identityFor } from '../client/room/index.js';
 import { Problem, asProblem } from '../client/problem.js';
 import { $, $button, $input, NAME, setText, show } from '../shared/ui.js';
 
@@ -14,6 +14,7 @@ import { $, $button, $input, NAME, setText, show } from '../shared/ui.js';
 export class Entry {
   #meeting;
   #lobby;
+  #encryption;
   #onJoined;
   #identity;
   #previous;
@@ -21,20 +22,19 @@ export class Entry {
   /**
    * @param {import('./meeting.js').Meeting} meeting
    * @param {import('./lobby.js').Lobby} lobby
-   * @param {(membership: Membership) => void} onJoined
+   * @param {import('./encryption.js').CallEncryption} encryption
+   * @param {(call: Room) => void} onJoined
    */
-  constructor(meeting, lobby, onJoined) {
+  constructor(meeting, lobby, encryption, onJoined) {
     this.#meeting = meeting;
     this.#lobby = lobby;
+    this.#encryption = encryption;
     this.#onJoined = onJoined;
     // A moderator's mute follows the identity, so a reload must not change it.
     this.#identity = new TabValue(`sluice.identity:${meeting.room}`);
     // With this room token, a user who was admitted does not wait again after a reload.
     this.#previous = new TabValue(`sluice.token:admitted:${meeting.room}`);
-    meeting.onCall('event', ({ type }, { room }) => {
-      const { membership } = meeting;
-      if (['snapshot', 'room.changed'].includes(type) && room.waitingRoom && !membership?.joined?.waiting_room) membership?.keepAdmission();
-    });
+    meeting.on('draw', ({ admission }) => { if (admission && admission !== this.#previous.value) this.#previous.value = admission; });
     $input('token').value = meeting.credentials.token;
     $('more', HTMLDetailsElement).open = meeting.credentials.token !== '';
     $('entry').addEventListener('submit', (event) => {
@@ -43,22 +43,18 @@ export class Entry {
     });
   }
 
-  /** @param {string} name @param {string} password */
-  #membership(name, password) {
-    const { base, room, query, token, credentials } = this.#meeting;
-    const given = query.get('identity') ?? '';
-    const identity = NAME.test(given) ? given : this.#identity.value || identityFor('');
-    return new Membership({ base, room, name, identity, password, token, invite: credentials.invite, previous: this.#previous.value });
+  #chooseIdentity() {
+    const given = this.#meeting.query.get('identity') ?? '';
+    return NAME.test(given) ? given : this.#identity.value || identityFor('');
   }
 
   /** @returns {Promise<string[] | undefined>} the grants that joining will give, if a token or invite reveals them */
   async expectedGrants() {
     const { api, room, token, credentials } = this.#meeting;
     if (!credentials.invite) return token ? (await api.me(room))?.grants : undefined;
-    const probe = this.#membership('', ''); // the room sees a participant only once it connects
-    probe.stop();
-    await probe.join();
-    return probe.grants;
+    // The room sees a participant only once it connects.
+    const probe = { identity: this.#chooseIdentity(), invite: credentials.invite, previous: this.#previous.value || undefined };
+    return /** @type {{grants?: string[]}} */ (await api.send('POST', `v1/rooms/${encodeURIComponent(room)}/join`, probe)).grants;
   }
 
   async join() {
@@ -75,20 +71,25 @@ export class Entry {
     setText($('join'), 'Joining');
     const password = $input('password').value;
     this.#identity.value ||= identityFor(choice.name);
-    const membership = this.#membership(choice.name, password);
+    const { base, room, name, token, credentials: { invite } } = this.#meeting;
+    let waited = false;
     try {
-      await membership.join();
-      if (membership.waiting && !await wait(membership)) return;
-      const remember = () => { if (membership.joined?.waiting_room) this.#previous.value = membership.token; };
-      membership.addEventListener('renewed', remember);
-      remember();
-      this.#onJoined(membership);
+      const call = new Room({ server: base, room, name, token, password, invite, identity: this.#chooseIdentity(), key: this.#encryption.key, admission: this.#previous.value });
+      call.addEventListener('statechange', () => {
+        if (call.state !== 'waiting') return;
+        waited = true;
+        showWaiting(call);
+      });
+      await call.join();
+      this.#onJoined(call);
     } catch (error) {
-      this.showError(error, password);
+      if (this.#encryption.explain(error) || (error instanceof DOMException && error.name === 'AbortError')) return;
+      if (waited) showRefusal(noticeForWaiting(asProblem(error)));
+      else this.showError(error, password);
     } finally {
       $button('join').disabled = false;
       setText($('join'), 'Join the call');
-      if (membership.waiting) $('join').focus(); // back from the waiting room
+      if (waited && !this.#meeting.call) $('join').focus(); // back from the waiting room
     }
   }
 
@@ -106,26 +107,18 @@ export class Entry {
   }
 }
 
-/** Shows the waiting room in place of the form. @param {Membership} membership @returns {Promise<boolean>} whether the user was admitted */
-async function wait(membership) {
-  const leaving = new AbortController();
-  $('stop-waiting').addEventListener('click', () => leaving.abort(), { signal: leaving.signal });
+/** Shows the waiting room in place of the form, until the call's state changes. @param {Room} call */
+function showWaiting(call) {
+  $('stop-waiting').onclick = () => call.close();
   show($('entry'), false);
   show($('waiting'), true);
   setStatus('Waiting', 'warn');
   $('waiting-title').focus();
-  try {
-    await membership.wait(leaving.signal);
-    return true;
-  } catch (error) {
-    if (!leaving.signal.aborted) showRefusal(noticeForWaiting(asProblem(error)));
-    return false;
-  } finally {
-    leaving.abort();
+  call.addEventListener('statechange', () => {
     show($('waiting'), false);
     show($('entry'), true);
     setStatus('Not in the call', 'quiet');
-  }
+  }, { once: true });
 }
 
 /** @param {Partial<import('../client/problem.js').Notice> | null} notice */

@@ -20,16 +20,17 @@ export class Host {
     this.#meeting = meeting;
     const { api } = meeting;
     meeting.on('start', () => { this.grants = []; });
-    meeting.onCall('up', async (_, call) => { // also after a reconnect, in case the request has failed
+    meeting.onCall('statechange', async (_, call) => { // also after a reconnect, in case the request has failed
+      if (call.state !== 'connected') return;
       const me = meeting.credentials.invite || this.grants.length > 0 ? null : await api.me(meeting.room);
       if (!me || meeting.call !== call) return;
       this.grants = me.grants;
       meeting.draw();
     });
     meeting.on('draw', (call) => this.#draw(call));
-    onClick($('lock'), () => attempt(() => api.change(meeting.room, { locked: !meeting.call?.room.locked })));
-    onClick($('switch-waiting'), () => attempt(() => api.change(meeting.room, { waiting_room: !meeting.call?.room.waitingRoom })));
-    onClick($('mute-all'), () => attempt(() => this.send('POST', 'mute', { audio: true, except: [meeting.membership?.identity] })));
+    onClick($('lock'), () => attempt(() => api.change(meeting.room, { locked: !meeting.call?.info.locked })));
+    onClick($('switch-waiting'), () => attempt(() => api.change(meeting.room, { waiting_room: !meeting.call?.info.waitingRoom })));
+    onClick($('mute-all'), () => attempt(() => this.send('POST', 'mute', { audio: true, except: [meeting.call?.identity] })));
     onClick($('unmute-all'), () => attempt(() => this.send('POST', 'mute', { audio: false })));
     onClick($('end-call'), async () => {
       if (await confirmDialog('End the call for everyone?', 'All participants are disconnected, and a recording stops. The room keeps its settings and invites.', 'End the call')) {
@@ -53,12 +54,12 @@ export class Host {
     return this.#meeting.api.send(method, `v1/rooms/${encodeURIComponent(this.#meeting.room)}/${path}`, body, options);
   }
 
-  /** @param {import('../client/room/call.js').Call} call */
-  #draw({ room }) {
+  /** @param {import('../../types/sluice.js').Room} call */
+  #draw({ info, publications }) {
     show($('host-menu'), this.can('moderate', 'admin') && !this.#meeting.dialing); // the room of a placed call manages itself
     show($('host-people'), this.can('moderate'));
-    show($('unmute-all'), room.publications.some((p) => p.muted.audio));
-    $('lock').ariaChecked = String(room.locked);
-    $('switch-waiting').ariaChecked = String(room.waitingRoom);
+    show($('unmute-all'), publications.some((p) => p.muted.audio));
+    $('lock').ariaChecked = String(info.locked);
+    $('switch-waiting').ariaChecked = String(info.waitingRoom);
   }
 }

@@ -29,6 +29,6 @@ export function offerInvites(meeting, host) {
     for (const id of ['invite', 'open-invites']) show($(id), mayInvite());
     for (const id of ['copy-link', 'link-field']) show($(id), linkWorks);
     setText($('alone-hint'), mayInvite() ? '' : hint);
-    setText($('link-hint'), [hint, call.room.locked && 'The room is locked now.', call.room.waitingRoom && 'They wait until a moderator admits them.'].filter(Boolean).join(' '));
+    setText($('link-hint'), [hint, call.info.locked && 'The room is locked now.', call.info.waitingRoom && 'They wait until a moderator admits them.'].filter(Boolean).join(' '));
   });
 }

@@ -14,6 +14,8 @@ const LEVEL_MS = 66;
 export class Lobby {
   #media;
   #level = new LevelMeter();
+  /** @type {MediaStream | null} what #level measures */
+  #metered = null;
   /** @type {(choice: Choice) => void} */
   #onSpeaker;
 
@@ -49,13 +51,6 @@ export class Lobby {
     return { name: $input('name').value.trim(), camera: $select('camera').value, microphone: $select('microphone').value, speaker: $select('speaker').value };
   }
 
-  /** The user's audio level: 0 to 1, linear. */
-  get audioLevel() {
-    if (!this.#media.microphone) return 0;
-    const now = this.#level.now();
-    return now > 0 ? 10 ** (3 * (now - 1)) : 0; // converts from the meter's 60 dB scale
-  }
-
   async open() {
     // List the devices after opening them: browsers hide names and IDs until the user grants access, so the saved
     // choice would not be found.
@@ -86,7 +81,6 @@ export class Lobby {
     if (video.srcObject !== source) {
       video.srcObject = source;
       video.play().catch(() => {}); // muted video plays without a user gesture
-      this.#level.listen(stream);
     }
     this.#drawPlaceholder(busy ? { title: 'Starting the camera', detail: '', next: 'Your browser may ask you to allow it.' } : notice, Boolean(videoTrack) && this.#media.camera);
     show($('retry-media'), Boolean(notice) && !busy);
@@ -114,7 +108,11 @@ export class Lobby {
   }
 
   #drawLevel() {
-    if (document.hidden || $('lobby').hidden) return;
+    const stream = $('lobby').hidden ? null : this.#media.stream; // a call has its own meter
+    if (!stream) this.#level.close();
+    else if (stream !== this.#metered) this.#level.listen(stream);
+    this.#metered = stream;
+    if (document.hidden || !stream) return;
     const value = this.#media.microphone ? this.#level.now() : 0;
     $('level').style.clipPath = `inset(0 ${(100 - 100 * value).toFixed(1)}% 0 0)`;
     $('meter').setAttribute('aria-valuenow', String(Math.round(value * 100)));

@@ -4,22 +4,22 @@
  * Query: ?name=, ?auto=1 (joins immediately), ?width= and ?height= (pixels), ?fps=, ?bitrate= (kbit/s), ?video=none,
  * ?audio=0, ?identity= (for members of the room). Fragment: #token=… or #invite=….
  *
- * Hooks for tests and support: window.sluice.call is the Call, or null. window.sluice.figures() resolves to the
- * statistics of each played publication (see stats.js).
+ * Hooks for tests and support: window.sluice.call has the internals of the Room, or null. window.sluice.figures()
+ * resolves to the statistics of each played publication (see stats.js).
  * @module
  */
-import { Call } from '../client/room/call.js';
-import { connectDirectly } from './direct.js';
+import { callOf } from '../client/room/index.js';
+import { showDirect } from './direct.js';
 import { CallEncryption } from './encryption.js';
 import { Entry } from './entry.js';
 import { offerInvites } from './invite.js';
 import { offerMenu } from './menu.js';
 import { reportChanges } from './news.js';
-import { NOTICES } from '../client/room/notices.js';
+import { NOTICES } from './notices.js';
 import { Recorder } from './recorder.js';
 import { Sender } from './sender.js';
 import { setPhase, setStatus, showWarning, writeNotice } from './status.js';
-import { CallMonitor, SELF, peopleOf, viewsOf } from './view.js';
+import { SELF, peopleOf, viewsOf } from './view.js';
 import { Dialer } from './dialer/dialer.js';
 import { offerHand } from './hands.js';
 import { Host } from './host.js';
@@ -27,34 +27,31 @@ import { Lobby } from './lobby.js';
 import { Meeting } from './meeting.js';
 import { Panel } from './panel.js';
 import { PeopleList } from './peoplelist.js';
-import { people } from '../client/room/roster.js';
 import { received } from '../client/stats.js';
 import { Tiles } from './tiles/tiles.js';
 import { $, $input, setText, show } from '../shared/ui.js';
 import { WaitingList } from './waitinglist.js';
 
-const LEVEL_MS = 200;
-const QUALITY_MS = 2000;
+/** @typedef {import('../../types/sluice.js').Room} Room */
 
 const meeting = new Meeting();
 const { query, media } = meeting;
 const encryption = new CallEncryption(meeting);
-const lobby = new Lobby(media, query, ({ speaker }) => tiles.setOutputDevice(speaker));
-const entry = new Entry(meeting, lobby, startCall);
+const lobby = new Lobby(media, query, ({ speaker }) => meeting.call?.setOutputDevice(speaker));
+const entry = new Entry(meeting, lobby, encryption, startCall);
 const sender = new Sender(meeting);
-const tiles = new Tiles(() => show($('sound-hint'), true));
-const panel = new Panel(async (text) => meeting.call?.sendChat(await encryption.encrypt(text)), () => meeting.draw());
+const tiles = new Tiles(meeting);
+const panel = new Panel(async (text) => meeting.call?.send(text), () => meeting.draw());
 const host = new Host(meeting);
 const peopleList = new PeopleList(meeting, host);
-let monitor = new CallMonitor();
 
-reportChanges(meeting, panel, encryption);
+reportChanges(meeting, panel);
 offerInvites(meeting, host);
 offerHand(meeting);
 offerMenu(meeting);
 new Recorder(meeting, host);
 new WaitingList(meeting, host, panel);
-connectDirectly(meeting);
+showDirect(meeting);
 
 // ---- phases -------------------------------------------------------------------------
 
@@ -86,25 +83,25 @@ async function setViewOnly(only) {
   return sender.stopSharing();
 }
 
-/** @param {import('../client/room/membership.js').Membership} membership */
-function startCall(membership) {
-  if (!encryption.admits(membership)) return;
-  const call = new Call({ membership, name: meeting.name, elements: tiles });
-  monitor = new CallMonitor();
+/** @param {Room} call has just joined */
+function startCall(call) {
   panel.reset();
   $('devices-slot').append($('devices'));
   setPhase('call');
   setStatus('Connecting', 'quiet');
-  meeting.start(call, membership);
+  meeting.start(call);
+  /** @type {readonly string[]} */
+  let grants = [];
   const applyGrants = () => {
-    setViewOnly(!call.can('publish'));
-    if (!call.can('subscribe')) showWarning(NOTICES.sendOnly);
+    if (grants === call.grants) return; // a renewal replaces the list
+    grants = call.grants;
+    setViewOnly(!grants.includes('publish'));
+    if (!grants.includes('subscribe')) showWarning(NOTICES.sendOnly);
   };
-  membership.addEventListener('renewed', applyGrants);
+  call.addEventListener('change', applyGrants);
   applyGrants();
-  call.start();
   sender.publish();
-  tiles.setOutputDevice(lobby.choice.speaker);
+  call.setOutputDevice(lobby.choice.speaker);
   $(meeting.viewOnly ? 'open-chat' : 'switch-microphone').focus({ preventScroll: true });
 }
 
@@ -124,15 +121,12 @@ function showEnd(notice) {
 
 // ---- rendering --------------------------------------------------------------------------
 
-/** @param {Call} call */
+/** @param {Room} call */
 function draw(call) {
   const { name, viewOnly } = meeting;
   /** @type {import('./view.js').LocalState} */
-  const me = {
-    name, viewOnly, key: call.key, isOwn: (publication) => call.isOwn(publication),
-    sharing: sender.screen !== null, microphone: sender.microphone, videoOn: sender.camera,
-  };
-  const views = viewsOf(call.room, me, monitor, (publication) => call.players.get(publication)?.layers.paused ?? false);
+  const me = { name, viewOnly, sharing: sender.screen !== null, microphone: sender.microphone, videoOn: sender.camera };
+  const views = viewsOf(call, me);
   for (const [which, stream] of /** @type {const} */ ([['camera', media.stream], ['screen', sender.screen]])) {
     if (viewOnly || !stream) continue;
     const video = tiles.video(SELF[which]);
@@ -140,15 +134,15 @@ function draw(call) {
     const source = stream?.getTracks().length ? stream : null; // see lobby.js
     if (video.srcObject !== source) video.srcObject = source;
   }
-  tiles.draw(views, call.receiver);
-  if (panel.open === 'people') peopleList.draw(call.room, peopleOf(call.room, me, views));
-  const count = people(call.room).filter((person) => person.key !== me.key).length + 1;
+  tiles.draw(views);
+  if (panel.open === 'people') peopleList.draw(call.participants, peopleOf(call, me, views));
+  const count = call.participants.length;
   panel.people(count);
-  show($('alone'), call.room.known && count === 1);
+  show($('alone'), meeting.known && count === 1);
   document.title = `(${count}) ${meeting.title} · Sluice`;
   if (!viewOnly) sender.drawButtons();
-  show($('alone-offer'), !call.room.locked);
-  if ($('pill').dataset.tone === 'live') setText($('state'), ['In the call', viewOnly && 'view only', call.room.locked && 'locked'].filter(Boolean).join(', '));
+  show($('alone-offer'), !call.info.locked);
+  if ($('pill').dataset.tone === 'live') setText($('state'), ['In the call', viewOnly && 'view only', call.info.locked && 'locked'].filter(Boolean).join(', '));
 }
 
 // ---- start ---------------------------------------------------------------------------------
@@ -156,10 +150,13 @@ function draw(call) {
 function addListeners() {
   meeting.on('draw', draw);
   meeting.on('end', showEnd);
-  meeting.onCall('room', () => meeting.draw());
-  meeting.onCall('up', () => setStatus('In the call', 'live'));
-  meeting.onCall('down', () => setStatus('Reconnecting', 'warn'));
-  meeting.onCall('ended', (notice) => meeting.end(notice));
+  meeting.onCall('change', () => meeting.draw());
+  meeting.onCall('statechange', (_, { state, notice, error }) => {
+    if (state === 'connected') setStatus('In the call', 'live');
+    else if (state === 'reconnecting') setStatus('Reconnecting', 'warn');
+    else if (notice) meeting.end({ ...notice, problem: error?.problem });
+  });
+  meeting.onCall('audioblocked', () => show($('sound-hint'), true));
   $('leave').addEventListener('click', () => meeting.end(NOTICES.left));
   $('rejoin').addEventListener('click', () => {
     openLobby();
@@ -169,24 +166,18 @@ function addListeners() {
   $('open-devices').addEventListener('click', () => $('devices-dialog', HTMLDialogElement).showModal());
   $('sound-hint').addEventListener('click', () => {
     show($('sound-hint'), false);
-    tiles.unblock();
+    meeting.call?.startAudio();
   });
-  // End the sessions with the page, so that the others see the user leave immediately.
-  window.addEventListener('pagehide', () => meeting.call?.stop());
+  // The call has closed with the page.
   window.addEventListener('pageshow', (event) => { if (event.persisted && meeting.call) meeting.end(NOTICES.left); });
-  setInterval(() => { if (meeting.call && monitor.updateSpeaker(meeting.call, lobby.audioLevel)) meeting.draw(); }, LEVEL_MS);
-  setInterval(async () => {
-    if (!meeting.call || document.hidden) return;
-    sender.checkProgram(meeting.call);
-    await monitor.measure(meeting.call);
-    meeting.draw();
-  }, QUALITY_MS);
 }
 
+const internals = () => meeting.call && callOf(/** @type {import('../client/room/index.js').Room} */ (meeting.call));
+
 window.sluice = {
-  get call() { return meeting.call; },
+  get call() { return internals(); },
   figures: async () => {
-    const { players = [], sources = [] } = meeting.call?.receiver ?? {};
+    const { players = [], sources = [] } = internals()?.receiver ?? {};
     const all = [...players, ...sources].map(async ([publication, source]) => {
       const flow = source.pc ? received(await source.pc.getStats(), null) : null;
       return [publication, { flow, facts: 'facts' in source ? source.facts : null }];
@@ -198,7 +189,7 @@ window.sluice = {
 addListeners();
 await encryption.start();
 if (meeting.dialing) {
-  new Dialer(meeting, { openDevices: () => setViewOnly(false), startCall });
+  new Dialer(meeting, { openDevices: () => setViewOnly(false), startCall, key: encryption.key });
 } else {
   document.title = `Meet ${meeting.title} · Sluice`;
   setText($('room'), meeting.title);

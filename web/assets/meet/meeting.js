@@ -2,24 +2,27 @@
  * The state that the modules of the /meet page share.
  * @module
  */
+/** @import { Notice, Room, RoomEventMap } from '../../types/sluice.js' */
 import { AdminAPI } from '../client/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
 import { Media } from '../client/publisher/media.js';
 import { parseLocation } from '../shared/ui.js';
 
+/** @typedef {Notice & {problem?: string}} Ending why a call has ended, with the name of the room's error */
+
 /**
  * @typedef {object} Events the detail of each event of a Meeting
- * @property {import('../client/room/call.js').Call} start the call exists, and has not connected or published yet
- * @property {import('../client/room/call.js').Call} draw the room or the user's media may have changed
- * @property {import('../client/problem.js').Notice} end
+ * @property {Room} start the call exists, and has not connected or published yet
+ * @property {Room} draw the room or the user's media may have changed
+ * @property {Ending} end
  */
 
 /** Meeting is the page's room, credentials, devices and current call. A feature of the page takes it and listens to it. */
 export class Meeting extends EventTarget {
-  /** @type {import('../client/room/call.js').Call | null} */
+  /** @type {Room | null} */
   call = null;
-  /** @type {import('../client/room/membership.js').Membership | null} that of the call */
-  membership = null;
+  /** Whether the call has been connected, so that its participants are known. */
+  known = false;
   /** The user's display name. */
   name = '';
   /** Whether the user may not publish. */
@@ -37,7 +40,7 @@ export class Meeting extends EventTarget {
     this.size = { width: this.number('width', 640), height: this.number('height', 360), fps: this.number('fps', 24) };
     this.media = new Media(this.size);
     this.credentials = new Credentials(this.dialing ? 'call' : `meet:${room}`);
-    /** Calls the API with the user's own token. The room token is membership.token. */
+    /** Calls the API with the user's own token. */
     this.api = new AdminAPI(base, () => this.token);
   }
 
@@ -58,32 +61,30 @@ export class Meeting extends EventTarget {
 
   /**
    * Listens to an event of the current call, and of each later one.
-   * @template {keyof import('../client/room/call.js').Events} Type
-   * @param {Type} type @param {(detail: import('../client/room/call.js').Events[Type], call: import('../client/room/call.js').Call) => void} listener
+   * @template {keyof RoomEventMap} Type
+   * @param {Type} type @param {(event: RoomEventMap[Type], call: Room) => void} listener
    */
   onCall(type, listener) {
-    this.on('start', (call) => call.addEventListener(type, (event) => {
-      if (this.call === call) listener(/** @type {CustomEvent} */ (event).detail, call);
-    }));
+    this.on('start', (call) => call.addEventListener(type, (event) => { if (this.call === call) listener(event, call); }));
   }
 
-  /** @param {import('../client/room/call.js').Call} call @param {import('../client/room/membership.js').Membership} membership */
-  start(call, membership) {
+  /** @param {Room} call has just joined */
+  start(call) {
     this.call = call;
-    this.membership = membership;
+    this.known = false;
+    call.addEventListener('statechange', () => { this.known ||= call.state === 'connected'; });
     this.dispatchEvent(new CustomEvent('start', { detail: call }));
   }
 
   /** Redraws the call, if there is one. */
   draw() {
-    if (this.call) this.dispatchEvent(new CustomEvent('draw', { detail: this.call }));
+    if (this.call && this.call.state !== 'closed') this.dispatchEvent(new CustomEvent('draw', { detail: this.call }));
   }
 
-  /** Leaves the call and shows the end screen. @param {import('../client/problem.js').Notice} notice */
+  /** Leaves the call and shows the end screen. @param {Ending} notice */
   end(notice) {
-    this.call?.stop();
+    this.call?.close();
     this.call = null;
-    this.membership = null;
     this.dispatchEvent(new CustomEvent('end', { detail: notice }));
   }
 }

@@ -2,49 +2,53 @@
  * Tells the user what changes in a call: messages, arrivals, the lock, the waiting room and recordings.
  * @module
  */
+/** @import { Participant, RoomInfo } from '../../types/sluice.js' */
 import { announce } from './status.js';
-import { changes, marksGuests, people } from '../client/room/roster.js';
 import { $, show } from '../shared/ui.js';
 
-/**
- * @param {import('./meeting.js').Meeting} meeting @param {import('./panel.js').Panel} panel
- * @param {import('./encryption.js').CallEncryption} encryption
- */
-export function reportChanges(meeting, panel, encryption) {
-  /** @type {import('../client/room/roster.js').Room | null} */
-  let previous = null;
-  meeting.on('start', () => { previous = null; });
-  meeting.onCall('room', (_, call) => {
-    const { room } = call;
-    const before = previous?.known ? previous : null;
-    if (room === previous) return;
-    if (before) announce(describe(call, before));
-    drawRecorded(room);
-    if (room.messages !== previous?.messages) {
-      const isNew = before !== null && room.messages.at(-1) !== before.messages.at(-1);
-      encryption.decrypt(room.messages).then((messages) => {
-        panel.messages(messages, (message) => call.isMine(message), !before, marksGuests(room));
-        const last = messages.at(-1);
-        // An open chat is a live region of its own.
-        if (isNew && panel.open !== 'chat' && last && !call.isMine(last)) announce([`Message: ${last.data.text}`]);
-      });
-    }
-    previous = room;
+/** @param {import('./meeting.js').Meeting} meeting @param {import('./panel.js').Panel} panel */
+export function reportChanges(meeting, panel) {
+  /** @type {{participants: readonly Participant[], info: RoomInfo} | null} */
+  let before = null;
+  meeting.on('start', () => { before = null; });
+  meeting.onCall('change', (_, { participants, info }) => {
+    if (!meeting.known) return;
+    if (before) announce(changes(before.participants, participants));
+    if (before && before.info.locked !== info.locked) announce([info.locked ? 'The room is locked.' : 'The room is open again.']);
+    if (before && before.info.waitingRoom !== info.waitingRoom) announce([`The waiting room is ${info.waitingRoom ? 'on' : 'off'}.`]);
+    drawRecorded(info);
+    before = { participants, info };
+  });
+  meeting.onCall('message', ({ detail: message }) => {
+    panel.addMessage(message);
+    // An open chat is a live region of its own.
+    if (!message.history && !message.local && panel.open !== 'chat') announce([`Message: ${message.text}`]);
   });
 }
 
-/** @param {import('../client/room/call.js').Call} call @param {import('../client/room/roster.js').Room} before @returns {string[]} */
-function describe(call, before) {
-  const { room } = call;
-  const sentences = changes(people(before), people(room), call.key);
-  if (before.locked !== room.locked) sentences.push(room.locked ? 'The room is locked.' : 'The room is open again.');
-  if (before.waitingRoom !== room.waitingRoom) sentences.push(`The waiting room is ${room.waitingRoom ? 'on' : 'off'}.`);
+/**
+ * Describes the changes between two participant lists, for screen readers.
+ * @param {readonly Participant[]} before @param {readonly Participant[]} after
+ * @returns {string[]}
+ */
+export function changes(before, after) {
+  const sentences = [];
+  const old = new Map(before.map((person) => [person.id, person]));
+  for (const person of after) {
+    const previous = old.get(person.id);
+    old.delete(person.id);
+    if (person.local) continue;
+    if (!previous) sentences.push(`${person.name} joined.`);
+    if (person.screen && !previous?.screen) sentences.push(`${person.name} shares a screen.`);
+    if (!person.screen && previous?.screen) sentences.push(`${person.name} no longer shares a screen.`);
+  }
+  for (const person of old.values()) if (!person.local) sentences.push(`${person.name} left.`);
   return sentences;
 }
 
 /**
  * Shows the recording badge and announces changes, also to a user who joins during a recording.
- * @param {import('../client/room/roster.js').Room} room
+ * @param {RoomInfo} info
  */
 function drawRecorded({ recordings }) {
   const recorded = recordings.length > 0;

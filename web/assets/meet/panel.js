@@ -75,16 +75,10 @@ export class Panel {
 
   // ---- chat -------------------------------------------------------------------------
 
-  /**
-   * Appends new messages and counts the unread ones.
-   * @param {import('../client/room/roster.js').Message[]} messages
-   * @param {(message: import('../client/room/roster.js').Message) => boolean} isOwn
-   * @param {boolean} isHistory the messages are history and do not count as unread
-   * @param {boolean} markGuests
-   */
-  messages(messages, isOwn, isHistory, markGuests) {
-    const added = this.#chat.append(messages, isOwn, markGuests);
-    if (added > 0 && this.open !== 'chat' && !isHistory) this.#unread += added;
+  /** Appends a message, and counts it if it is unread. @param {import('../../types/sluice.js').ChatMessage} message */
+  addMessage(message) {
+    const added = this.#chat.add([message]);
+    if (this.open !== 'chat' && !message.history) this.#unread += added;
     this.#draw();
   }
 

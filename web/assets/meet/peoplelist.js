@@ -4,14 +4,13 @@
  */
 import { raisedHands } from './hands.js';
 import { Problem } from '../client/problem.js';
-import { people } from '../client/room/roster.js';
 import { noteOf } from './tiles/tiles.js';
 import { attempt } from './toasts.js';
 import { $, cloneTemplate, find, setText, show } from '../shared/ui.js';
 import { KeyedList, confirmDialog, onClick } from '../shared/widgets.js';
 
 /**
- * @typedef {import('../client/room/roster.js').Person} Person
+ * @typedef {import('../../types/sluice.js').Participant} Person
  * @typedef {{key: string, name: string, own: boolean, views: import('./tiles/tiles.js').View[], note: string}} Entry
  * @typedef {Entry & {person?: Person, hand: number}} Row hand is the place in the queue, or 0
  */
@@ -44,11 +43,10 @@ export class PeopleList {
     this.#host = host;
   }
 
-  /** @param {import('../client/room/roster.js').Room} room @param {Entry[]} entries */
-  draw(room, entries) {
-    const everyone = people(room);
-    const byKey = new Map(everyone.map((person) => [person.key, person]));
-    const hands = new Map(raisedHands(everyone).map(({ key }, i) => [key, i + 1]));
+  /** @param {readonly Person[]} everyone @param {Entry[]} entries */
+  draw(everyone, entries) {
+    const byKey = new Map(everyone.map((person) => [person.id, person]));
+    const hands = new Map(raisedHands(everyone).map(({ id }, i) => [id, i + 1]));
     const rows = entries.map((entry) => ({ ...entry, person: byKey.get(entry.key), hand: hands.get(entry.key) ?? 0 }));
     const focused = $('people').contains(document.activeElement) ? /** @type {HTMLElement} */ (document.activeElement) : null;
     this.#list.update(rows.sort((a, b) => (a.hand || hands.size + 1) - (b.hand || hands.size + 1)), ({ key }) => key);
@@ -65,11 +63,11 @@ export class PeopleList {
       const { person } = row();
       if (person) await action(person);
     }));
-    on('.mute', (person) => Promise.all(publicationsOf(person).map((p) => unlessGone(meeting.api.mute(meeting.room, p.publication, { audio: !isSilenced(person) })))));
-    on('.lower', (person) => Promise.all(person.participants.map((id) => unlessGone(this.#host.send('DELETE', `participants/${id}/hand`)))));
+    on('.mute', (person) => Promise.all(publicationsOf(person).map((p) => unlessGone(meeting.api.mute(meeting.room, p.id, { audio: !isSilenced(person) })))));
+    on('.lower', (person) => Promise.all(person.connections.map((id) => unlessGone(this.#host.send('DELETE', `participants/${id}/hand`)))));
     on('.remove', async (person) => {
       if (!await confirmDialog(`Remove ${person.name}?`, 'To keep them from joining again, lock the room or turn the waiting room on.', 'Remove')) return;
-      for (const id of person.participants) await unlessGone(this.#host.send('DELETE', `participants/${id}`));
+      for (const id of person.connections) await unlessGone(this.#host.send('DELETE', `participants/${id}`));
       // An encoder is no participant, and a static key outlives a removal.
       await Promise.all(person.sessions.map((session) => unlessGone(meeting.api.kick(meeting.room, session))));
     });

@@ -29,15 +29,15 @@ export class Recorder {
   /** @param {import('./meeting.js').Meeting} meeting @param {import('./host.js').Host} host */
   constructor(meeting, host) {
     this.#meeting = meeting;
-    let running = /** @type {string[]} */ ([]);
+    let running = /** @type {readonly string[]} */ ([]);
     onClick($('record'), () => attempt(() => (running.length ? Promise.all(running.map((id) => meeting.api.stopRecording(id))) : this.#start())));
-    meeting.on('draw', ({ room }) => {
-      running = room.recordings.map(({ recording }) => recording);
-      show($('record'), host.can('record') && !meeting.membership?.e2ee);
+    meeting.on('draw', ({ info }) => {
+      running = info.recordings;
+      show($('record'), host.can('record') && !info.e2ee);
       setText(find($('record'), '.label'), running.length ? 'Stop recording' : 'Record');
     });
-    meeting.onCall('event', ({ type, data }) => {
-      if (!type.startsWith('recording.') || !('recording' in data)) return;
+    meeting.onCall('event', ({ detail: { type, data } }) => {
+      if (!type.startsWith('recording.') || typeof data.recording !== 'string') return;
       if (host.can('record') && ['recording.stopped', ...Object.keys(NEWS)].includes(type)) this.#follow(data.recording);
       else if (NEWS[type]) toast('recording', NEWS[type], { stays: true });
     });

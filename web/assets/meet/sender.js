@@ -2,10 +2,10 @@
  * Publishes the user's camera, microphone and screen in a call, and draws their buttons.
  * @module
  */
-import { NOTICES } from '../client/room/notices.js';
+/** @import { PublishingChange, Room } from '../../types/sluice.js' */
+import { NOTICES } from './notices.js';
 import { showWarning } from './status.js';
 import { canShareScreen, capture, noticeForCapture } from '../client/publisher/capture.js';
-import { isScreen } from '../client/room/roster.js';
 import { dismiss, toast } from './toasts.js';
 import { secondsText } from '../client/format.js';
 import { $, $button, find, setText, show } from '../shared/ui.js';
@@ -40,9 +40,10 @@ export class Sender {
       this.publish();
     });
     media.addEventListener('change', () => this.publish());
-    meeting.onCall('publishing', ({ which, change }) => this.#onPublishing(which, change));
+    meeting.onCall('publishing', ({ detail }) => this.#onPublishing(detail));
     meeting.on('start', () => { this.#blocked = { microphone: false, camera: false }; });
-    meeting.onCall('room', (_, call) => this.#followMutes(call));
+    meeting.onCall('change', (_, call) => this.#followMutes(call));
+    meeting.on('draw', (call) => this.#warn(call.publications.find(({ warning }) => warning)?.warning ?? ''));
     meeting.on('end', () => this.stopSharing());
     meeting.on('end', () => this.#warn(''));
   }
@@ -60,25 +61,12 @@ export class Sender {
   /** Publishes the devices that are open, and their state. */
   publish() {
     const { call, media: { stream }, size } = this.#meeting;
-    if (!call) return;
-    if (stream.getTracks().length > 0) call.publish('camera', stream, { maxFramerate: size.fps, maxBitrate: this.#meeting.number('bitrate', 0) * 1000 });
-    else call.unpublish('camera');
-    call.setMediaState({ microphone: this.microphone, camera: this.camera });
-    this.#meeting.draw();
+    if (!call || call.state === 'closed') return;
+    if (stream.getTracks().length === 0 || !call.grants.includes('publish')) call.unpublish('camera');
+    else call.publish(stream, { maxFramerate: size.fps, maxBitrate: this.#meeting.number('bitrate', 0) * 1000 });
   }
 
-  /**
-   * Shows the gateway's warning about the user's publication while that is the room's program.
-   * @param {import('../client/room/call.js').Call} call
-   */
-  async checkProgram(call) {
-    const { program } = call.room;
-    const publisher = call.isOwn(program) ? call[isScreen(program) ? 'screen' : 'camera'] : null;
-    if (publisher?.state === 'connected') await publisher.diagnose();
-    if (call === this.#meeting.call) this.#warn(publisher?.warning?.title ?? '');
-  }
-
-  /** @param {string} warning '' for none */
+  /** Shows the gateway's warning about the user's publication. @param {string} warning '' for none */
   #warn(warning) {
     if (warning === this.#warning) return;
     this.#warning = warning;
@@ -89,23 +77,23 @@ export class Sender {
 
   /**
    * Switches a device off when a moderator mutes it, so that lifting the mute sends nothing until the user agrees.
-   * @param {import('../client/room/call.js').Call} call
+   * @param {Room} call
    */
   #followMutes(call) {
-    const own = call.room.publications.find((p) => call.isOwn(p.publication) && !isScreen(p.publication));
+    const own = call.participants[0].camera;
     for (const which of /** @type {const} */ (['microphone', 'camera'])) {
       const { kind, muted, lifted } = DEVICES[which];
-      if (!own || own.muted[kind] === this.#blocked[which]) continue;
+      if (!own?.live || own.muted[kind] === this.#blocked[which]) continue;
       this.#blocked[which] = own.muted[kind];
       toast(which, own.muted[kind] ? muted : lifted);
       this.#meeting.media.switch(which, false);
     }
   }
 
-  /** @param {'camera' | 'screen'} which @param {import('../client/connection.js').Change} change */
-  #onPublishing(which, { state, notice, problem, retryMs = 0 }) {
-    const full = problem?.problem === 'room-full';
-    if (state === 'connected') showWarning(this.#meeting.call?.can('subscribe') === false ? NOTICES.sendOnly : null);
+  /** @param {PublishingChange} change */
+  #onPublishing({ source: which, state, notice, error, retryMs }) {
+    const full = error?.problem === 'room-full';
+    if (state === 'connected') showWarning(this.#meeting.call?.grants.includes('subscribe') === false ? NOTICES.sendOnly : null);
     else if (state === 'interrupted') showWarning({ title: 'Your connection is interrupted.', detail: 'Reconnecting.' });
     else if (full && which === 'screen') {
       this.stopSharing(); // or it would appear at some later time, when the user no longer expects that
@@ -124,13 +112,13 @@ export class Sender {
     const options = /** @type {const} */ ({ source: 'screen', audio: true, voice: false, cameraId: '', microphoneId: '', width: 2560, height: 1440, fps: Math.min(size.fps, 15) });
     try {
       const stream = await capture({ ...options, ...(query.has('width') ? { width: size.width, height: size.height } : {}) });
-      if (!call || call !== this.#meeting.call) { // it has ended while the picker was open
+      if (!call || call !== this.#meeting.call || !call.grants.includes('publish')) { // it has ended while the picker was open
         for (const track of stream.getTracks()) track.stop();
         return;
       }
       this.screen = stream;
       stream.getVideoTracks()[0]?.addEventListener('ended', () => { if (this.screen === stream) this.stopSharing(); }); // stopped with the browser's own button
-      call.publish('screen', stream, { maxFramerate: options.fps });
+      call.publish(stream, { source: 'screen', maxFramerate: options.fps });
     } catch (error) {
       const notice = noticeForCapture(error, 'screen');
       if (!(error instanceof Error && error.name === 'NotAllowedError')) showWarning(notice); // the user dismissed the picker
@@ -142,7 +130,6 @@ export class Sender {
     for (const track of this.screen?.getTracks() ?? []) track.stop();
     this.screen = null;
     this.#meeting.call?.unpublish('screen');
-    this.#meeting.draw();
   }
 
   drawButtons() {

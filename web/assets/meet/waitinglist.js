@@ -32,7 +32,7 @@ export class WaitingList {
   constructor(meeting, host, panel) {
     this.#host = host;
     this.#panel = panel;
-    meeting.on('draw', ({ room }) => this.#setFollowing(room.waitingRoom && host.can('moderate')));
+    meeting.on('draw', ({ info }) => this.#setFollowing(info.waitingRoom && host.can('moderate')));
     meeting.on('end', () => this.#setFollowing(false));
     // By ID, so that it does not admit a person whom the moderator has not seen.
     onClick($('admit-all'), () => this.#decide('admit', this.#people.map(({ id }) => id)));

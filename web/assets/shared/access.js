@@ -3,6 +3,8 @@
  * @module
  */
 import { TabValue } from './credentials.js';
+import { keyInLink } from '../client/links.js';
+import { encryptedRoom } from '../client/problem.js';
 import { Membership } from '../client/room/membership.js';
 import { guestIdentity, tokenFor } from './password.js';
 
@@ -38,9 +40,10 @@ export class Access extends EventTarget {
 
   /**
    * @returns {Promise<string>} the current token, or '' if there is none
-   * @throws {import('../client/problem.js').Problem} when joining with the invite fails
+   * @throws {import('../client/problem.js').Problem} when joining with the invite fails, or the link has an encryption key
    */
   async token() {
+    if (keyInLink() !== null) throw encryptedRoom(); // the user expects encryption, which these pages lack
     if (!this.#invite) return this.#token;
     this.#membership ??= await this.#join();
     return this.#membership.token;

@@ -10,6 +10,8 @@ import { $, $input, createElement, find, setText, show } from './ui.js';
 /** @type {Record<number, string>} */
 const REASONS = { 422: 'the message is too long.', 429: 'too many messages at once.' };
 
+/** @typedef {Omit<import('../../types/sluice.js').ChatMessage, 'history'>} Row */
+
 /** Chat draws messages and sends what the user writes. */
 export class Chat {
   /** @type {Set<string>} ids of the messages on the page */
@@ -43,20 +45,25 @@ export class Chat {
     }
   }
 
+  /** Like add, for a room's events. @param {Message[]} messages @param {(message: Message) => boolean} isOwn @param {boolean} markGuests */
+  append(messages, isOwn, markGuests) {
+    return this.add(messages.map((m) => ({ id: m.data.id, time: m.time, text: m.data.text ?? '', name: authorOf(m, markGuests), local: isOwn(m) })));
+  }
+
   /**
    * Appends new messages. The snapshot after a reconnect may repeat messages, which are skipped.
-   * @param {Message[]} messages @param {(message: Message) => boolean} isOwn @param {boolean} markGuests
+   * @param {Row[]} messages
    * @returns {number} how many of the new messages are from others
    */
-  append(messages, isOwn, markGuests) {
+  add(messages) {
     const list = $('messages');
     const atEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 40;
     let added = 0;
     for (const message of messages) {
-      if (this.#shownIds.has(message.data.id)) continue;
-      this.#shownIds.add(message.data.id);
-      list.append(createMessageRow(message, isOwn(message) ? null : authorOf(message, markGuests)));
-      if (!isOwn(message)) added++;
+      if (this.#shownIds.has(message.id)) continue;
+      this.#shownIds.add(message.id);
+      list.append(createMessageRow(message));
+      if (!message.local) added++;
     }
     while (list.children.length > 300) list.firstElementChild?.remove();
     if (this.#shownIds.size > 1000) this.#shownIds = new Set([...this.#shownIds].slice(-500));
@@ -74,6 +81,7 @@ export class Chat {
   clear() {
     this.#shownIds.clear();
     $('messages').replaceChildren();
+    show($('chat-empty'), true);
   }
 }
 
@@ -81,14 +89,14 @@ function scrollDown() {
   $('messages').scrollTop = $('messages').scrollHeight;
 }
 
-/** @param {Message} message @param {string | null} author null for the user */
-function createMessageRow(message, author) {
-  const item = createElement('li', author === null ? 'message own' : 'message');
+/** @param {Row} message */
+function createMessageRow(message) {
+  const item = createElement('li', message.local ? 'message own' : 'message');
   const head = createElement('p', 'message-head');
   const when = new Date(message.time);
   const time = createElement('time', 'muted', Number.isNaN(when.getTime()) ? '' : when.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' }));
   time.setAttribute('datetime', message.time);
-  head.append(createElement('strong', '', author ?? 'You'), time);
-  item.append(head, createElement('p', 'message-text', message.data.text));
+  head.append(createElement('strong', '', message.local ? 'You' : message.name), time);
+  item.append(head, createElement('p', 'message-text', message.text));
   return item;
 }

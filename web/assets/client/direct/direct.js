@@ -39,7 +39,7 @@ export class Direct extends EventTarget {
     super();
     this.#call = call;
     this.#membership = membership;
-    const linkOptions = () => ({ iceServers: stunServers(membership.iceServers), signal: call.signal.bind(call) });
+    const linkOptions = () => ({ iceServers: stunServers(membership.iceServers), encrypting: call.encrypting, signal: call.signal.bind(call) });
     this.#sender = new DirectSender(call, linkOptions);
     this.#receiver = new DirectReceiver(call, linkOptions, {
       url: () => call.participantURL(new URL('direct/stats', membership.events).href),
@@ -59,6 +59,13 @@ export class Direct extends EventTarget {
   /** @returns {{publication: string, path: string, cause: string}[]} how the user receives the publications of peers */
   get paths() {
     return this.#receiver.paths;
+  }
+
+  /** Whether media travels directly, and what that costs the user's uplink; null if none does. */
+  get summary() {
+    const { paths, meter: { copies, bitrate } } = this;
+    const used = paths.some(({ path }) => path === 'direct') || (copies > 0 && this.plan.mode === 'direct');
+    return used ? { partly: paths.some(({ path }) => path !== 'direct'), copies, bitrate } : null;
   }
 
   /** @param {{type: string, data: import('./rules.js').Plan}} event */

@@ -14,6 +14,7 @@ const MAX_CANDIDATES = 50; // from the other end
  * @property {string} peer the participant at the other end
  * @property {string} publication
  * @property {RTCIceServer[]} iceServers
+ * @property {import('../peerconnection.js').Encrypting} encrypting
  * @property {(to: string, kind: string, body: object) => Promise<unknown>} signal sends an addressed message
  */
 
@@ -27,12 +28,12 @@ class Link {
   closed = false;
 
   /** @param {LinkOptions} options */
-  constructor({ id, peer, publication, iceServers, signal }) {
+  constructor({ id, peer, publication, iceServers, encrypting, signal }) {
     this.id = id;
     this.peer = peer;
     this.publication = publication;
     this.#signal = signal;
-    this.pc = createPeerConnection({ bundlePolicy: 'max-bundle', iceServers });
+    this.pc = createPeerConnection({ bundlePolicy: 'max-bundle', iceServers }, encrypting);
     this.pc.addEventListener('icecandidate', ({ candidate }) => {
       if (candidate?.candidate) this.step(() => this.send('candidate', { candidate: candidate.toJSON() }));
     });

@@ -45,7 +45,7 @@ export class DirectReceiver extends EventTarget {
 
   /**
    * @param {import('../room/call.js').Call} call
-   * @param {() => Pick<import('./link.js').LinkOptions, 'iceServers' | 'signal'>} linkOptions
+   * @param {() => Pick<import('./link.js').LinkOptions, 'iceServers' | 'encrypting' | 'signal'>} linkOptions
    * @param {Pick<import('../player/reports.js').Source, 'url' | 'token'>} reportTo
    */
   constructor(call, linkOptions, reportTo) {

@@ -20,7 +20,7 @@ export class DirectSender {
 
   /**
    * @param {import('../room/call.js').Call} call
-   * @param {() => Pick<import('./link.js').LinkOptions, 'iceServers' | 'signal'>} linkOptions
+   * @param {() => Pick<import('./link.js').LinkOptions, 'iceServers' | 'encrypting' | 'signal'>} linkOptions
    */
   constructor(call, linkOptions) {
     this.#call = call;

@@ -1,8 +1,9 @@
 /**
- * Encrypts the media of all peer connections of a page, with encoded transforms that run in worker.js.
+ * Encrypts the media of all peer connections of a call, with encoded transforms that run in worker.js.
  * @module
  */
-import { encryptPeerConnections } from '../peerconnection.js';
+import { CallKey, isKey } from './key.js';
+import { Problem } from '../problem.js';
 
 /**
  * The codecs whose frames survive encryption. The packetizers of H264 and AV1 parse the frame, and the gateway unpacks
@@ -10,30 +11,59 @@ import { encryptPeerConnections } from '../peerconnection.js';
  */
 const CODECS = /^(audio\/opus|video\/(vp8|rtx))$/i;
 
-/** @returns {boolean} whether this browser can encrypt a call. WebCrypto is missing without HTTPS. */
-export const canEncrypt = () => 'RTCRtpScriptTransform' in window && Boolean(crypto.subtle);
-
-/**
- * Makes every later peer connection encrypt what it sends, and drop what it cannot decrypt. It rejects if the worker
- * does not start.
- * @param {import('./key.js').CallKey} key
- * @param {() => void} onUndecryptable called about once a second while frames are dropped
- */
-export async function startEncryption({ secret, room }, onUndecryptable) {
-  const worker = new Worker(workerURL(), { type: 'module' });
-  worker.postMessage({ secret, room });
-  await new Promise((resolve, reject) => {
-    worker.addEventListener('message', ({ data }) => (data === 'ready' ? resolve(undefined) : onUndecryptable()));
-    worker.addEventListener('error', () => reject(new Error('the encryption worker did not start')));
-  });
-  const Encrypting = encryptingClass(worker);
-  encryptPeerConnections((configuration) => new Encrypting(configuration));
+/** @throws {Problem} unless this browser can encrypt a call. WebCrypto is missing without HTTPS. */
+export function checkSupport() {
+  if ('RTCRtpScriptTransform' in window && crypto.subtle) return;
+  throw new Problem({ status: 0, name: 'encryption-unsupported', title: 'Encryption needs HTTPS and a browser with RTCRtpScriptTransform.' });
 }
 
-/** Returns the worker's URL in the form that the page's Trusted Types policy requires. */
-function workerURL() {
-  const url = new URL('worker.js', import.meta.url).href;
-  return window.trustedTypes?.createPolicy('encryption-worker', { createScriptURL: () => url }).createScriptURL('') ?? url;
+/** @param {string} text @param {string} room @returns {Promise<CallKey>} @throws {Problem} */
+export async function parseKey(text, room) {
+  if (!isKey(text)) throw new Problem({ status: 0, name: 'key-invalid', title: 'The key is not 32 bytes in base64url.' });
+  checkSupport();
+  return CallKey.parse(text, room);
+}
+
+/**
+ * Returns a function that creates peer connections which encrypt what they send, and drop what they cannot decrypt.
+ * @param {CallKey} key
+ * @param {() => void} onUndecryptable called about once a second while frames are dropped
+ * @param {AbortSignal} signal ends the worker
+ * @returns {Promise<import('../peerconnection.js').Encrypting>} @throws {Problem} if the worker does not start
+ */
+export async function startEncryption({ secret, room }, onUndecryptable, signal) {
+  try {
+    signal.throwIfAborted();
+    const worker = createWorker(signal);
+    signal.addEventListener('abort', () => worker.terminate());
+    worker.postMessage({ secret, room });
+    await new Promise((resolve, reject) => {
+      worker.addEventListener('message', ({ data }) => (data === 'ready' ? resolve(undefined) : onUndecryptable()));
+      worker.addEventListener('error', reject);
+      signal.addEventListener('abort', reject);
+    });
+    const Encrypting = encryptingClass(worker);
+    return (configuration) => new Encrypting(configuration);
+  } catch (error) {
+    const detail = error instanceof Error ? error.message : 'Its script is missing, or the Content-Security-Policy of the page forbids it.';
+    throw new Problem({ status: 0, name: 'encryption-failed', title: 'The encryption worker did not start.', detail });
+  }
+}
+
+/**
+ * Starts the worker from where this module came from. A bundle never takes it from the node, which would get the key.
+ * @param {AbortSignal} signal
+ */
+function createWorker(signal) {
+  const folder = /^(https?:.*\/encryption\/)encryption\.js$/.exec(import.meta.url)?.[1];
+  if (!folder) return new Worker(new URL('./worker.js', import.meta.url), { type: 'module' }); // bundlers look for this very expression
+  let url = `${folder}worker.js`;
+  if (new URL(url).origin !== window.origin) {
+    // A worker's script must have the page's origin, but may import from another.
+    url = URL.createObjectURL(new Blob([`import ${JSON.stringify(url)};`], { type: 'text/javascript' }));
+    signal.addEventListener('abort', () => URL.revokeObjectURL(url));
+  }
+  return new Worker(window.trustedTypes?.createPolicy('encryption-worker', { createScriptURL: () => url }).createScriptURL('') ?? url, { type: 'module' });
 }
 
 /**

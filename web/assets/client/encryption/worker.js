@@ -1,5 +1,5 @@
 /**
- * The worker that encrypts and decrypts the frames of all senders and receivers of a page. A frame that it cannot
+ * The worker that encrypts and decrypts the frames of all senders and receivers of a call. A frame that it cannot
  * process is dropped.
  *
  * It receives one message, with the fields of a CallKey, and responds with "ready". It then posts "undecryptable" about

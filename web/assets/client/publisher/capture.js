@@ -129,6 +129,13 @@ export class LevelMeter {
     this.#source.connect(this.#analyser);
   }
 
+  /** Releases the audio device, until the next call of listen. */
+  close() {
+    this.listen(null);
+    this.#context?.close();
+    this.#context = this.#analyser = null;
+  }
+
   /** @returns {number} the current level; 0 to 1 covers -60 dB to 0 dB */
   now() {
     if (!this.#source || !this.#analyser) return 0;

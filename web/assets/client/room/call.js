@@ -35,7 +35,6 @@ const BATCH_MS = 100;
  */
 export class Call extends EventTarget {
   #membership;
-  #name;
   #self;
   #own;
   #stopped = false;
@@ -54,13 +53,15 @@ export class Call extends EventTarget {
    * @param {import('./membership.js').Membership} options.membership must have joined already
    * @param {string} options.name the user's display name
    * @param {import('./receiver.js').Elements} options.elements
+   * @param {import('../peerconnection.js').Encrypting} options.encrypting
    */
-  constructor({ membership, name, elements }) {
+  constructor({ membership, name, elements, encrypting }) {
     super();
     this.#membership = membership;
-    this.#name = name;
+    this.name = name;
+    this.encrypting = encrypting;
     this.#own = ownPublications(membership.whip, membership.identity);
-    this.receiver = new Receiver({ membership, own: [this.#own.camera.name, this.#own.screen.name], elements, isVideoOff: (publication) => this.isVideoOff(publication) });
+    this.receiver = new Receiver({ membership, own: [this.#own.camera.name, this.#own.screen.name], elements, encrypting, isVideoOff: (publication) => this.isVideoOff(publication) });
     this.#self = new LocalParticipant(membership);
     this.setState({ name, publication: this.#own.camera.name, ...this.#state });
     this.#listen();
@@ -121,6 +122,11 @@ export class Call extends EventTarget {
     return data.identity ? this.#isUser(data) : data.body?.publication === this.#own.camera.name;
   }
 
+  /** @template {keyof Events} Type @param {Type} type @param {(detail: Events[Type]) => void} listener */
+  on(type, listener) {
+    this.addEventListener(type, (event) => listener(/** @type {CustomEvent} */ (event).detail));
+  }
+
   start() {
     this.#self.events.start();
   }
@@ -136,7 +142,7 @@ export class Call extends EventTarget {
       this.#onRefused(problem, retry);
     });
     this.#membership.addEventListener('renewed', () => this.#onRenewed());
-    this.#membership.addEventListener('lost', (event) => this.#end(noticeForRejection(/** @type {CustomEvent} */ (event).detail)));
+    this.#membership.addEventListener('lost', (event) => this.end(noticeForRejection(/** @type {CustomEvent} */ (event).detail)));
   }
 
   /** @param {import('./roster.js').RoomEvent} event */
@@ -145,7 +151,7 @@ export class Call extends EventTarget {
     const notice = this.#endNotice(event);
     const before = this.room;
     this.room = withoutMix(reduce(before, event));
-    if (notice) return this.#end(notice);
+    if (notice) return this.end(notice);
     if (this.room !== before) this.#syncPlayers();
     this.dispatchEvent(new CustomEvent('event', { detail: event }));
     if (event.type === 'message' && event.data.to) {
@@ -192,6 +198,16 @@ export class Call extends EventTarget {
 
   // ---- publishing ------------------------------------------------------------------
 
+  /** @param {'camera' | 'screen'} which @returns {string} the name of that publication of the user */
+  nameOf(which) {
+    return this.#own[which].name;
+  }
+
+  /** @returns {Map<string, Publisher>} by publication */
+  get publishers() {
+    return new Map(/** @type {const} */ (['camera', 'screen']).flatMap((which) => (this[which] ? [[this.nameOf(which), this[which]]] : [])));
+  }
+
   /**
    * Publishes the user's camera or screen. If it is already published, replaces the tracks without a new session.
    * @param {'camera' | 'screen'} which
@@ -212,13 +228,14 @@ export class Call extends EventTarget {
       stream,
       sending: { codec: '', maxBitrate, maxFramerate, simulcast: which === 'camera', stereo: which === 'screen' },
     });
+    publisher.encrypting = this.encrypting;
     this[which] = publisher;
     publisher.addEventListener('state', (event) => {
       const change = /** @type {CustomEvent} */ (event).detail;
       if (this[which] !== publisher || this.#stopped) return;
       // A kick also revokes the token, so the room event that reports it does not arrive.
       const notice = change.state === 'retrying' ? noticeForEnd(publisher.cause) : null;
-      if (notice) return this.#end(notice);
+      if (notice) return this.end(notice);
       if (change.state === 'refused' && change.problem) this.#onRefused(change.problem, () => this[which]?.start());
       this.dispatchEvent(new CustomEvent('publishing', { detail: { which, change } }));
       return undefined;
@@ -238,17 +255,27 @@ export class Call extends EventTarget {
   /** Sends a chat message. @param {string} text @throws {Problem} */
   sendChat(text) {
     // The name is a fallback for rooms in which the gateway has no display name.
-    return this.#post({ kind: 'chat', text, body: { name: this.#name, publication: this.#own.camera.name } });
+    return this.#post({ kind: 'chat', text, body: { name: this.name, publication: this.#own.camera.name } });
+  }
+
+  /** Whether the user's microphone and camera are on. */
+  get enabled() {
+    return { audio: this.#state.microphone, video: this.#state.camera };
   }
 
   /**
-   * Sends the user's microphone and camera state to the others if it has changed.
-   * @param {{microphone: boolean, camera: boolean}} state
+   * Switches the camera's tracks, and sends their state to the others if it has changed.
+   * @param {{audio?: boolean, video?: boolean}} enabled
    */
-  setMediaState(state) {
-    const same = state.microphone === this.#state.microphone && state.camera === this.#state.camera;
-    this.#state = { ...state };
-    if (!same) this.setState(state);
+  setEnabled(enabled) {
+    const [microphone, camera] = /** @type {const} */ (['audio', 'video']).map((kind) => {
+      const track = this.camera?.stream.getTracks().find((one) => one.kind === kind && one.readyState === 'live');
+      if (track) track.enabled = enabled[kind] ?? track.enabled;
+      return track?.enabled ?? false;
+    });
+    if (microphone === this.#state.microphone && camera === this.#state.camera) return;
+    this.#state = { microphone, camera };
+    this.setState(this.#state);
   }
 
   /** Changes keys of this participant's state. @param {Record<string, unknown>} patch null removes a key */
@@ -256,7 +283,7 @@ export class Call extends EventTarget {
     this.#self.setState(patch);
   }
 
-  /** Sends a message to one participant. @param {string} to @param {string} kind @param {unknown} body @throws {Problem} */
+  /** Sends a message to one participant, or to all. @param {string | undefined} to @param {string} kind @param {unknown} body @throws {Problem} */
   signal(to, kind, body) {
     return this.#self.signal(to, kind, body);
   }
@@ -286,7 +313,7 @@ export class Call extends EventTarget {
     if (this.#stopped || ![401, 403].includes(problem.status)) return undefined;
     const recent = performance.now() - this.#renewedAt < RECENT_RENEWAL_MS;
     // A token that lacks one grant is still valid for the rest of the call.
-    if (recent) return problem.problem === 'insufficient-scope' ? undefined : this.#end(noticeForRejection(problem));
+    if (recent) return problem.problem === 'insufficient-scope' ? undefined : this.end(noticeForRejection(problem));
     await this.#membership.renew();
     if (!this.#stopped) retry();
     return undefined;
@@ -298,8 +325,8 @@ export class Call extends EventTarget {
     for (const connection of [this.camera, this.screen, ...this.receiver.connections]) connection?.refresh(this.#membership.token);
   }
 
-  /** @param {import('../problem.js').Notice} notice */
-  #end(notice) {
+  /** Stops, and fires "ended". @param {import('../problem.js').Notice} notice */
+  end(notice) {
     if (this.#stopped) return;
     this.stop();
     this.dispatchEvent(new CustomEvent('ended', { detail: notice }));

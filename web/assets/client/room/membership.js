@@ -6,7 +6,7 @@
 import { Backoff } from '../backoff.js';
 import { Problem, asProblem, problemOf } from '../problem.js';
 import { screenOf } from './roster.js';
-import { bearer, trackToken } from '../token.js';
+import { bearer, fetchWithToken, trackToken } from '../token.js';
 
 const JOIN_TIMEOUT_MS = 10000;
 const WAIT_TIMEOUT_MS = 20000; // the node holds a request for 8 s
@@ -26,10 +26,10 @@ export function identityFor(name, random = Math.random) {
 }
 
 /**
- * Rewrites a URL from the gateway to this page's origin. A gateway behind a proxy that does not know its public URL
+ * Rewrites a URL from the gateway to the origin at which the client reaches it. A gateway behind a proxy that does not know its public URL
  * returns the wrong origin, but the right path. Join never returns the URL of another node.
  * @param {string} url absolute, or relative to the base
- * @param {string} base of this page
+ * @param {string} base of the gateway
  * @returns {string}
  */
 export function sameOriginURL(url, base) {
@@ -78,6 +78,19 @@ async function post(url, token, body, signal) {
 }
 
 /**
+ * Returns the user that a token names, or ''. Join would let a moderator take any other identity, and would give all
+ * users of a static key the same one.
+ * @param {string} base @param {string} token @returns {Promise<string>} @throws {Problem}
+ */
+async function identityOf(base, token) {
+  const response = await fetchWithToken(`${base}v1/me`, token, { signal: AbortSignal.timeout(JOIN_TIMEOUT_MS), credentials: 'omit' })
+    .catch(() => { throw new Problem({ status: 0 }); });
+  if (response.status === 429 || response.status >= 500) throw await problemOf(response);
+  const { identity = '' } = response.ok ? await response.json() : {}; // join explains a rejection
+  return /^key-[0-9a-f]{16}$/.test(identity) ? '' : identity;
+}
+
+/**
  * Membership fires "renewed" when there is a new token, and "lost" with a Problem as detail when the room no longer
  * accepts the user.
  */
@@ -110,10 +123,10 @@ export class Membership extends EventTarget {
    * @param {string} options.base
    * @param {string} options.room
    * @param {string} [options.name]
-   * @param {string} options.identity
+   * @param {string} options.identity '' for the token's, or else a random one
    * @param {string} [options.password]
    * @param {string} [options.invite] the invite's secret
-   * @param {string} [options.token] the user's own token
+   * @param {import('../../../types/sluice.js').Token} [options.token] the user's own token
    * @param {string} [options.previous] an earlier room token of the user, which may have passed the waiting room
    */
   constructor({ base, room, name, identity, password, invite, token = '', previous = '' }) {
@@ -142,10 +155,12 @@ export class Membership extends EventTarget {
    * @throws {Problem}
    */
   async join(token = '') {
+    const sent = token || (typeof this.#userToken === 'function' ? await this.#userToken() : this.#userToken);
+    this.#body.identity ||= (sent && await identityOf(this.#base, sent)) || identityFor(this.#body.name ?? '');
     // Renewal uses only the room token, which bypasses a room lock and is cheaper to check than a password.
     const body = token ? this.#body : { ...this.#body, ...this.#proof, previous: this.#previous || undefined };
-    const query = !token && this.#userToken ? '?pass_lock=true' : ''; // has an effect only for a moderator
-    const response = await post(this.#url + query, token || this.#userToken, body, AbortSignal.timeout(JOIN_TIMEOUT_MS));
+    const query = !token && sent ? '?pass_lock=true' : ''; // has an effect only for a moderator
+    const response = await post(this.#url + query, sent, body, AbortSignal.timeout(JOIN_TIMEOUT_MS));
     if (response.status !== 202) return this.#accept(response);
     const { wait, ticket, grants } = await response.json();
     this.waiting = { url: sameOriginURL(wait, this.#base), ticket };

@@ -1,30 +1,18 @@
 /**
- * The notices that the call page shows when joining fails or a call ends.
+ * The notices and errors that say why a call has ended.
  * @module
  */
-import { BAD_INVITE, noticeFor } from '../problem.js';
+import { Problem, noticeFor } from '../problem.js';
 
 /** @type {Record<string, import('../problem.js').Notice>} */
 export const NOTICES = {
-  left: { title: 'You left the call.', detail: '', next: '' },
   ended: { title: 'The room was ended.', detail: 'A moderator ended it for all participants.', next: '' },
   kicked: { title: 'You were removed from the call.', detail: 'A moderator ended your session.', next: '' },
   revoked: { title: 'Your access to this room was withdrawn.', detail: '', next: 'Ask the person who invited you.' },
   locked: { title: 'The room is locked.', detail: 'It does not accept new participants at the moment.', next: 'Ask a moderator to unlock it, then try again.' },
-  password: { title: 'A password is needed here.', detail: '', next: 'Enter it. If the room has none, ask the host for an invite link.' },
-  reserved: { title: 'This identity belongs to a member.', detail: '', next: 'Enter that member’s token, or remove “identity” from the address.' },
-  denied: { title: 'A moderator did not admit you.', detail: '', next: '' },
   notAdmitted: { title: 'The room now has a waiting room.', detail: '', next: 'Join again, and wait until a moderator admits you.' },
-  crowded: { title: 'Too many people are waiting.', detail: '', next: 'Try again later.' },
-  stale: { title: 'You are no longer waiting.', detail: 'The call has ended, or your access has changed.', next: 'Join again.' },
-  full: {
-    title: 'The others cannot see or hear you.',
-    detail: 'The room has reached its limit of cameras and shared screens.',
-    next: 'This page keeps trying. The room’s administrator can raise “max_publications”.',
-  },
-  sendOnly: { title: 'You cannot see or hear the others.', detail: 'That requires the “subscribe” grant.', next: '' },
-  wrong: { title: 'You cannot enter with this.', detail: 'The password is wrong, or you do not have access to the room.', next: 'Check the password and try again.' },
-  limited: { title: 'Too many attempts.', detail: '', next: 'Wait a minute, then try again.' },
+  encrypted: { title: 'This room is now end-to-end encrypted.', detail: '', next: 'Ask its host for a link with the key.' },
+  moved: { title: 'The call continues on another device.', detail: '', next: '' },
   expired: { title: 'Your time in this room is over.', detail: 'Your token has expired.', next: 'Join again, with a new token if you were given one.' },
 };
 
@@ -55,32 +43,11 @@ export function noticeForRejection(problem) {
   return problem.status === 401 || problem.status === 403 ? NOTICES.expired : noticeFor(problem, 'viewer');
 }
 
-/**
- * Returns the notice for a user whom the waiting room has turned away.
- * @param {import('../problem.js').Problem} problem
- * @returns {import('../problem.js').Notice}
- */
-export function noticeForWaiting({ problem, status }) {
-  if (problem === 'admission-denied') return NOTICES.denied;
-  if (problem === 'room-locked') return NOTICES.locked;
-  return status === 429 ? NOTICES.crowded : NOTICES.stale;
-}
+/** The values of Room.error.problem. */
+const PROBLEMS = new Map([
+  [NOTICES.ended, 'room-ended'], [NOTICES.kicked, 'kicked'], [NOTICES.revoked, 'token-revoked'], [NOTICES.locked, 'room-locked'],
+  [NOTICES.notAdmitted, 'not-admitted'], [NOTICES.encrypted, 'room-encrypted'], [NOTICES.moved, 'call-moved'], [NOTICES.expired, 'token-expired'],
+]);
 
-/**
- * Returns the notice for a failed join, and whether to prompt for a password.
- * @param {import('../problem.js').Problem} problem
- * @param {boolean} sentPassword whether a password was sent
- * @param {boolean} [sentInvite] whether an invite was sent
- * @returns {import('../problem.js').Notice & {askPassword: boolean}}
- */
-export function noticeForJoin(problem, sentPassword, sentInvite = false) {
-  if (problem.problem === 'identity-reserved') return { ...NOTICES.reserved, askPassword: false };
-  if (problem.problem === 'join-refused' && sentInvite) return { ...BAD_INVITE, askPassword: false };
-  if (problem.problem === 'room-locked') return { ...NOTICES.locked, askPassword: false };
-  if (problem.status === 401 || problem.status === 403) return { ...(sentPassword ? NOTICES.wrong : NOTICES.password), askPassword: true };
-  if (problem.status === 429) return { ...NOTICES.limited, askPassword: sentPassword };
-  const notice = problem.status === 400 || problem.status === 422
-    ? { title: problem.title || 'The gateway refused.', detail: problem.detail, next: 'Check your name and try again.' }
-    : { ...noticeFor(problem, 'viewer'), next: 'Try again.' };
-  return { ...notice, askToken: false, askPassword: false };
-}
+/** Returns the error for the notice with which a call has ended. @param {import('../problem.js').Notice} notice */
+export const problemFor = (notice) => new Problem({ status: 0, name: PROBLEMS.get(notice), title: notice.title, detail: notice.detail });

@@ -81,7 +81,7 @@ export class LocalParticipant {
     } else this.#sendState();
   }
 
-  /** Sends a message that only one participant receives. @param {string} to @param {string} kind @param {unknown} body @throws {Problem} */
+  /** Sends a message to one participant, or to all. @param {string | undefined} to @param {string} kind @param {unknown} body @throws {Problem} */
   signal(to, kind, body) {
     return this.#send('message', 'POST', 'messages', { to, kind, body });
   }

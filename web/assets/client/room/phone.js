@@ -1,85 +1,140 @@
 /**
- * A client for presence and ringing. It does not touch the DOM.
+ * The public Phone, a client for presence and ringing. sluice.d.ts documents it.
  * @module
  */
 /** @import * as API from '../../../types/api.js' */
-import { AdminAPI } from '../adminapi.js';
+/** @import * as Public from '../../../types/sluice.js' */
+import { Backoff } from '../backoff.js';
+import { NOTICES } from './notices.js';
+import { serverURL } from '../options.js';
+import { Problem, problemOf } from '../problem.js';
+import { Room, callOf } from './room.js';
 import { RoomEvents } from '../roomevents.js';
 import { fetchWithToken } from '../token.js';
 
 const MAX_CALLS = 200; // ended calls are remembered, to ignore their late events
+const REQUEST_TIMEOUT_MS = 8000;
 
-/** @param {API.Call} call @returns {boolean} whether it is ringing or in progress for this user */
+/** @param {Public.PhoneCall} call @returns {boolean} whether it is ringing or in progress for this user */
 export const isOpen = ({ state }) => state === 'ringing' || state === 'accepted';
 
 /** @param {string} id */
 const callPath = (id) => `v1/calls/${encodeURIComponent(id)}`;
 
-/**
- * Phone keeps the token's identity online, and follows its calls. It fires "call" with a Call as detail when one
- * changes, "presence" when another identity's presence does, "identity" with the user's as detail before each snapshot,
- * and "up", "down" and "refused" as RoomEvents does.
- */
+/** @param {string} option @param {readonly string[]} value @throws {TypeError} */
+function checkIdentities(option, value) {
+  if (!Array.isArray(value)) throw new TypeError(`sluice: "${option}" must be a list of identities`);
+}
+
 export class Phone extends EventTarget {
   #base;
-  #token;
-  #api;
+  #source;
+  #token = ''; // the latest from #source, because a closing page cannot wait for another
+  #retryTimer = 0;
+  #identity = '';
+  /** @type {readonly string[]} */
+  #watched = [];
+  /** @type {Public.PhoneState} */
+  #state = 'connecting';
+  /** @type {Problem | null} */
+  #error = null;
   /** @type {RoomEvents[]} the current stream last; older ones stay open until it is up, so that the user stays online */
   #streams = [];
   /** @type {Map<string, API.Call>} by ID */
-  calls = new Map();
+  #calls = new Map();
+  /** @type {Map<string, Room>} the open rooms, by call */
+  #rooms = new Map();
   /** @type {Map<string, boolean>} by watched identity */
-  online = new Map();
+  #online = new Map();
 
-  /** @param {string} base @param {() => string} token */
-  constructor(base, token) {
+  /** @param {Public.PhoneOptions} options */
+  constructor({ server, token, watch = [] }) {
     super();
-    this.#base = base;
-    this.#token = token;
-    this.#api = new AdminAPI(base, token);
+    this.#base = serverURL(server);
+    this.#source = token;
+    this.watch(watch);
   }
 
-  /** Goes online, or changes whose presence is watched. @param {string[]} watched */
-  connect(watched) {
-    const query = watched.length > 0 ? `?${new URLSearchParams({ watch: watched.join(',') })}` : '';
-    const stream = new RoomEvents(`${this.#base}v1/me/events${query}`, this.#token, { socket: true });
+  get state() { return this.#state; }
+  get error() { return this.#error; }
+  get identity() { return this.#identity; }
+  get calls() { return this.#calls; }
+  get online() { return this.#online; }
+
+  /** @param {readonly string[]} identities */
+  watch(identities) {
+    checkIdentities('watch', identities);
+    this.#watched = [...identities];
+    this.#connect();
+  }
+
+  close() {
+    clearTimeout(this.#retryTimer);
+    for (const stream of this.#streams.splice(0)) stream.stop();
+    this.#online.clear();
+    this.#calls.clear(); // no event would end them
+    this.#setState('closed');
+  }
+
+  /** @param {Public.PhoneState} state */
+  #setState(state) {
+    if (this.#state === state || this.#state === 'closed') return;
+    this.#state = state;
+    this.dispatchEvent(new Event('statechange'));
+  }
+
+  async #renewToken() {
+    this.#token = typeof this.#source === 'function' ? await this.#source() : this.#source;
+  }
+
+  /** Opens a stream with a new token. The application's backend may be down for a while. */
+  async #connect(backoff = new Backoff()) {
+    const renewed = await this.#renewToken().then(() => true, () => false);
+    clearTimeout(this.#retryTimer);
+    if (this.#state === 'closed') return;
+    if (renewed) this.#open();
+    else this.#retryTimer = window.setTimeout(() => this.#connect(backoff), backoff.next());
+  }
+
+  #open() {
+    const query = this.#watched.length > 0 ? `?${new URLSearchParams({ watch: this.#watched.join(',') })}` : '';
+    const stream = new RoomEvents(`${this.#base}v1/me/events${query}`, () => this.#token, { socket: true });
+    let fresh = true; // the token cannot have expired since it was fetched
     /** @param {string} type @param {(event: CustomEvent) => void} listener */
     const on = (type, listener) => stream.addEventListener(type, (event) => {
       if (type === 'event' || stream === this.#streams.at(-1)) listener(/** @type {CustomEvent} */ (event));
     });
     on('event', ({ detail }) => this.#onEvent(detail.type, detail.data));
-    on('up', () => {
-      for (const older of this.#streams.splice(0, this.#streams.length - 1)) older.stop();
-      this.dispatchEvent(new Event('up'));
+    on('up', () => { for (const older of this.#streams.splice(0, this.#streams.length - 1)) older.stop(); });
+    on('down', () => {
+      fresh = false;
+      this.#setState('reconnecting');
     });
-    on('down', () => this.dispatchEvent(new Event('down')));
     on('refused', ({ detail }) => {
       // Being reachable matters more than seeing the contacts' presence.
-      if (query && detail.status === 403) return this.connect([]);
-      this.disconnect();
-      return this.dispatchEvent(new CustomEvent('refused', { detail }));
+      if (query && detail.status === 403) return this.watch([]);
+      if (detail.status === 401 && !fresh && typeof this.#source === 'function') return this.#connect();
+      this.#error = detail;
+      return this.close();
     });
+    for (const pending of this.#streams.splice(1)) pending.stop();
     this.#streams.push(stream);
     stream.start();
-  }
-
-  disconnect() {
-    for (const stream of this.#streams.splice(0)) stream.stop();
-    this.online.clear();
-    this.calls.clear(); // no event would end them, and another user may sign in
   }
 
   /** @param {string} type @param {API.Call & API.Presence & {calls: API.Call[], presence: API.Presence[]}} data */
   #onEvent(type, data) {
     if (type.startsWith('call.')) this.#update(data);
     if (type === 'snapshot') {
-      this.dispatchEvent(new CustomEvent('identity', { detail: data.identity }));
+      this.#identity = data.identity;
+      this.#online.clear();
+      this.#setState('connected');
       const listed = new Set(data.calls.map(({ id }) => id));
-      for (const call of this.calls.values()) if (isOpen(call) && !listed.has(call.id)) this.#refresh(call);
+      for (const call of this.#calls.values()) if (isOpen(call) && !listed.has(call.id)) this.#refresh(call);
       for (const call of data.calls) this.#update(call);
     }
     if (type === 'snapshot' || type === 'presence.changed') {
-      for (const { identity, online } of type === 'snapshot' ? data.presence : [data]) this.online.set(identity, online);
+      for (const { identity, online } of type === 'snapshot' ? data.presence : [data]) this.#online.set(identity, online);
       this.dispatchEvent(new Event('presence'));
     }
   }
@@ -88,40 +143,103 @@ export class Phone extends EventTarget {
   async #refresh(call) {
     /** @type {API.Call} */
     const ended = { ...call, state: 'ended', version: call.version + 1 };
-    this.#update(/** @type {API.Call} */ (await this.#api.send('GET', callPath(call.id)).catch(() => ended)));
+    this.#update(await this.#send('GET', callPath(call.id)).catch(() => ended));
   }
 
   /** @param {API.Call} call @returns {API.Call} its latest version: a response can arrive after a later event */
   #update(call) {
-    const known = this.calls.get(call.id);
+    const known = this.#calls.get(call.id);
+    if (this.#state === 'closed') return call;
     if (known && known.version >= call.version) return known;
-    this.calls.set(call.id, call);
-    const oldest = this.calls.size > MAX_CALLS && [...this.calls.values()].find((c) => !isOpen(c));
-    if (oldest) this.calls.delete(oldest.id);
+    this.#calls.set(call.id, call);
+    const oldest = this.#calls.size > MAX_CALLS && [...this.#calls.values()].find((c) => !isOpen(c));
+    if (oldest) this.#calls.delete(oldest.id);
     this.dispatchEvent(new CustomEvent('call', { detail: call }));
+    if (!isOpen(call)) this.#rooms.get(call.id)?.close();
     return call;
   }
 
-  /** @param {{to: string[], direct?: string, data?: object}} request @returns {Promise<API.Call>} @throws {Problem} */
-  async dial(request) {
-    return this.#update(await this.#api.send('POST', 'v1/calls', request));
+  /** @param {readonly string[]} to @param {Parameters<Public.Phone['dial']>[1]} [options] */
+  async dial(to, { data, direct, timeoutMs } = {}) {
+    checkIdentities('to', to);
+    await this.#renewToken();
+    return this.#update(await this.#send('POST', 'v1/calls', { to, data, direct, timeout_ms: timeoutMs }));
   }
 
-  /** Gives the token access to the call's room. @param {string} id @param {'accept' | 'join'} how @throws {Problem} */
-  async enter(id, how) {
-    await this.#api.send('POST', `${callPath(id)}/${how}`);
+  /** @param {string} id @param {Parameters<Public.Phone['accept']>[1]} [options] */
+  accept(id, { direct, ...options } = {}) {
+    return this.#enter(id, 'accept', options, direct && { direct });
   }
 
-  /**
-   * Cancels, declines or leaves a call. The request outlives the page.
-   * @param {string} id @param {'hangup' | 'decline'} [how] "decline" has no effect once another device has answered
-   */
-  async hangUp(id, how = 'hangup') {
+  /** @param {string} id @param {Parameters<Public.Phone['join']>[1]} [options] */
+  join(id, options = {}) {
+    return this.#enter(id, 'join', options);
+  }
+
+  /** @param {string} id @param {'accept' | 'join'} how @param {{name?: string, key?: string}} options @param {object} [body] */
+  async #enter(id, how, { name, key }, body) {
+    await this.#renewToken();
+    const call = this.#calls.get(id) ?? await this.#send('GET', callPath(id));
+    if (key !== undefined) await Room.keyCode(key, call.room); // an unusable key must not answer the call
+    await this.#send('POST', `${callPath(id)}/${how}`, body); // gives the token access to the room
+    const room = new Room({ server: this.#base, room: call.room, token: this.#source, identity: this.#identity, name, key });
+    await room.join();
+    this.#rooms.get(id)?.close();
+    this.#rooms.set(id, room);
+    room.addEventListener('statechange', () => { if (room.state === 'closed') this.#rooms.delete(id); });
+    leaveWhenMoved(room);
+    return room;
+  }
+
+  /** @param {string} id */
+  decline(id) {
+    return this.#leave(id, 'decline');
+  }
+
+  /** @param {string} id */
+  hangUp(id) {
+    this.#rooms.get(id)?.close();
+    return this.#leave(id, 'hangup');
+  }
+
+  /** @param {string} id @param {'hangup' | 'decline'} how */
+  async #leave(id, how) {
     try {
-      const response = await fetchWithToken(`${this.#base}${callPath(id)}/${how}`, this.#token(), { method: 'POST', credentials: 'omit', keepalive: true });
-      if (response.ok) this.#update(await response.json());
+      this.#update(await this.#send('POST', `${callPath(id)}/${how}`));
     } catch {
       // The call ends by its timeout, or when its room is empty.
     }
   }
+
+  /**
+   * A request without a body outlives the page.
+   * @param {string} method @param {string} path @param {object} [body] @returns {Promise<API.Call>} @throws {Problem}
+   */
+  async #send(method, path, body) {
+    const response = await fetchWithToken(this.#base + path, this.#token, {
+      method,
+      headers: body && { 'Content-Type': 'application/json' },
+      body: body && JSON.stringify(body),
+      keepalive: !body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), credentials: 'omit',
+    }).catch(() => { throw new Problem({ status: 0, title: 'The gateway does not respond.' }); });
+    if (!response.ok) throw await problemOf(response);
+    return response.json();
+  }
+}
+
+/**
+ * Leaves the call to a device of the user that has entered it later, because both publish under one name. Each tab
+ * states when it entered, by the gateway's clock: the order of the participants changes when one reconnects.
+ * @param {Room} room
+ */
+function leaveWhenMoved(room) {
+  const call = callOf(room);
+  let entered = 0;
+  call?.on('event', (event) => {
+    if (!entered && event.type === 'snapshot') {
+      entered = Date.parse(/** @type {{time?: string}} */ (event).time ?? '');
+      call.setState({ entered });
+    }
+    if (entered > 0 && call.room.participants.some((p) => p.identity === room.identity && !p.claimed && Number(p.state.entered) > entered)) call.end(NOTICES.moved);
+  });
 }

@@ -3,18 +3,7 @@
  * @module
  */
 
-/**
- * @typedef {object} Grade
- * @property {0 | 1 | 2 | 3} bars
- * @property {string} text a short label
- */
-
-/** @type {Grade} */
-export const UNKNOWN_GRADE = { bars: 3, text: 'Measuring' };
-/** @type {Grade} */
-export const LOST_GRADE = { bars: 0, text: 'Reconnecting' };
-/** @type {Grade} */
-export const POOR_GRADE = { bars: 1, text: 'Poor' };
+/** @typedef {import('../../../types/sluice.js').ConnectionQuality} Grade */
 
 /**
  * @param {import('../stats.js').Flow<{loss: number | null}> | null} flow
@@ -22,16 +11,13 @@ export const POOR_GRADE = { bars: 1, text: 'Poor' };
  * @returns {Grade}
  */
 export function grade(flow, connected) {
-  if (!connected) return LOST_GRADE;
-  if (!flow || (!flow.video && !flow.audio)) return UNKNOWN_GRADE;
+  if (!connected) return 'lost';
+  if (!flow || (!flow.video && !flow.audio)) return 'measuring';
   const loss = Math.max(flow.video?.loss ?? 0, flow.audio?.loss ?? 0);
   const rtt = flow.rttMs ?? 0;
-  if (loss >= 0.1 || rtt >= 800) return POOR_GRADE;
-  if (loss >= 0.03 || rtt >= 350) return { bars: 2, text: 'Fair' };
-  return { bars: 3, text: 'Good' };
+  if (loss >= 0.1 || rtt >= 800) return 'poor';
+  return loss >= 0.03 || rtt >= 350 ? 'fair' : 'good';
 }
 
-/** @param {Grade[]} grades @returns {Grade} the worst grade, or UNKNOWN_GRADE for an empty list */
-export function worst(grades) {
-  return grades.length ? grades.reduce((a, b) => (b.bars < a.bars ? b : a)) : UNKNOWN_GRADE;
-}
+/** @param {Grade[]} grades @returns {Grade} the worst grade, or "measuring" for an empty list */
+export const worst = (grades) => /** @type {const} */ (['lost', 'poor', 'fair', 'good']).find((one) => grades.includes(one)) ?? 'measuring';

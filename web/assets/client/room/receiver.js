@@ -15,7 +15,7 @@ import { SpeakerPlayer, playOneNode } from './speakerplayer.js';
 import { StartQueue } from './startqueue.js';
 import { TilePlayer } from './tileplayer.js';
 
-const LARGE_ABOVE = 12; // publications of other participants
+export const LARGE_ABOVE = 12; // publications of other participants
 const SMALL_UP_TO = 10; // lower, so that one participant who comes and goes does not change the mode each time
 const SPEAKER_SESSIONS = 4;
 const HANDOVER_MS = 3000; // how long speaker sessions stay open after a call has become small
@@ -35,6 +35,7 @@ export class Receiver extends EventTarget {
   #own;
   #elements;
   #credentials;
+  #encrypting;
   #isVideoOff;
   #peers;
   #starts = new StartQueue();
@@ -59,13 +60,15 @@ export class Receiver extends EventTarget {
    * @param {string[]} options.own the names of the user's publications
    * @param {import('./membership.js').Membership} options.membership
    * @param {Elements} options.elements
+   * @param {import('../peerconnection.js').Encrypting} options.encrypting
    * @param {(publication: string) => boolean} [options.isVideoOff]
    */
-  constructor({ own, membership, elements, isVideoOff = () => false }) {
+  constructor({ own, membership, elements, encrypting, isVideoOff = () => false }) {
     super();
     this.#isVideoOff = isVideoOff;
     this.#whep = membership.whip.replace(/\/whip\/([^/?]+)(\/[^/]*)?$/, '/whep/$1');
     this.#own = own;
+    this.#encrypting = encrypting;
     this.#elements = elements;
     this.#credentials = { token: () => membership.token, iceServers: () => membership.iceServers };
     this.#peers = new PeerSources((name) => elements.video(name), () => this.#onSourceChange());
@@ -240,6 +243,7 @@ export class Receiver extends EventTarget {
 
   /** @param {Connection} player */
   #start(player) {
+    player.encrypting = this.#encrypting;
     this.#starts.add(player);
     player.addEventListener('state', (event) => {
       const { state, problem } = /** @type {CustomEvent} */ (event).detail;

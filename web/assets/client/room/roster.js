@@ -314,28 +314,6 @@ export function authorOf({ data }, markGuests = false) {
 }
 
 /**
- * Describes the changes between two participant lists, for screen readers.
- * @param {Person[]} before
- * @param {Person[]} after
- * @param {string} own the user's key
- * @returns {string[]}
- */
-export function changes(before, after, own) {
-  const sentences = [];
-  const old = new Map(before.map((person) => [person.key, person]));
-  for (const person of after) {
-    const previous = old.get(person.key);
-    old.delete(person.key);
-    if (person.key === own) continue;
-    if (!previous) sentences.push(`${person.name} joined.`);
-    if (person.screen && !previous?.screen) sentences.push(`${person.name} shares a screen.`);
-    if (!person.screen && previous?.screen) sentences.push(`${person.name} no longer shares a screen.`);
-  }
-  for (const person of old.values()) if (person.key !== own) sentences.push(`${person.name} left.`);
-  return sentences;
-}
-
-/**
  * Removes the gateway's mix, in which a call's participants would hear the others twice, and themselves.
  * @param {Room} room @returns {Room}
  */

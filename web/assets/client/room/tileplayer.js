@@ -15,7 +15,7 @@ const FLUSH_MS = 400; // the old publication's frames have been presented this l
  * @property {number} priority in the participant's bandwidth budget, 0 to 9
  */
 
-/** TilePlayer marks its video element with the class "stale" while it may still show the previous publication. */
+/** TilePlayer hides its video element, and gives it the class "stale", while it may still show the previous publication. */
 export class TilePlayer extends Player {
   #endpoint;
   /** @type {import('../session.js').Session | null} */
@@ -148,8 +148,10 @@ export class TilePlayer extends Player {
   #markStale(video) {
     clearTimeout(this.#revealTimer);
     this.#stale?.classList.remove('stale');
+    this.#stale?.style.removeProperty('visibility');
     this.#stale = video;
     video?.classList.add('stale');
+    video?.style.setProperty('visibility', 'hidden');
   }
 
   /**

@@ -6,11 +6,10 @@
  * @module
  */
 /** @import * as API from '../../../types/api.js' */
-import { NOTICES } from '../../client/room/notices.js';
+import { NOTICES } from '../notices.js';
 import { setPhase, setStatus, writeNotice } from '../status.js';
 import { Contacts } from './contacts.js';
-import { Membership } from '../../client/room/membership.js';
-import { Phone, isOpen } from '../../client/room/phone.js';
+import { Phone, isOpen } from '../../client/room/index.js';
 import { asProblem } from '../../client/problem.js';
 import { Ringer } from './ringer.js';
 import { $, $input, setText, show } from '../../shared/ui.js';
@@ -22,8 +21,6 @@ const OUTCOMES = {
   unavailable: 'Nobody that you called is online.', declined: 'The call was declined.', missed: 'Nobody answered.',
   cancelled: 'The call was cancelled.', ended: 'The call has ended.',
 };
-
-const MOVED = { title: 'The call continues on another device.', detail: '', next: '' };
 
 /** @param {Partial<import('../../client/problem.js').Notice> | null} notice @param {string} [tone] */
 function showNote(notice, tone = 'quiet') {
@@ -49,13 +46,13 @@ function showDialog(id, open) {
 export class Dialer {
   #meeting;
   #page;
-  #phone;
+  /** @type {Phone | null} null until the user has a token */
+  #phone = null;
   #ringer = new Ringer();
   /** @type {Contacts | null} null until the user is signed in */
   #contacts = null;
   #identity = '';
   #watched = '';
-  #connected = false;
   /**
    * The call that this tab placed or answered. Its ID is '' at first. While shared is set, another device may be in it,
    * so this tab must not hang up.
@@ -67,21 +64,19 @@ export class Dialer {
 
   /**
    * @param {import('../meeting.js').Meeting} meeting
-   * @param {{openDevices: () => Promise<void>, startCall: (membership: Membership) => void}} page
+   * @param {{openDevices: () => Promise<void>, startCall: (call: import('../../../types/sluice.js').Room) => void, key?: string}} page
    */
   constructor(meeting, page) {
     this.#meeting = meeting;
     this.#page = page;
-    this.#phone = new Phone(meeting.base, () => meeting.credentials.token);
-    this.#listenToPhone();
     this.#listenToUser();
-    this.#leaveWhenMoved();
     meeting.on('end', (notice) => {
+      if (this.#own && notice.problem === 'call-moved') this.#own.shared = true;
       this.#release();
       $input('text').value = ''; // the next call has other readers
       setPhase('dial');
       // The end of the call also ends its room and revokes its tokens, and either may be noticed first.
-      showNote([NOTICES.ended, NOTICES.revoked].includes(notice) ? { title: OUTCOMES.ended } : notice);
+      showNote(['room-ended', 'token-revoked'].includes(notice.problem ?? '') ? { title: OUTCOMES.ended } : notice);
       this.#draw();
       $('dial-to').focus();
     });
@@ -90,27 +85,23 @@ export class Dialer {
     this.#signIn();
   }
 
-  #listenToPhone() {
-    const phone = this.#phone;
+  /** @param {string[]} watch */
+  #connect(watch) {
+    this.#phone?.close();
+    const phone = new Phone({ server: this.#meeting.base, token: this.#meeting.credentials.token, watch });
+    this.#phone = phone;
     phone.addEventListener('call', (event) => {
       this.#contacts?.note(/** @type {CustomEvent} */ (event).detail);
       this.#follow();
     });
-    phone.addEventListener('identity', (event) => {
-      const { detail } = /** @type {CustomEvent<string>} */ (event);
-      if (detail !== this.#identity) this.#setUser(detail); // the request in signIn has failed
-    });
     phone.addEventListener('presence', () => this.#draw());
-    for (const type of ['up', 'down']) {
-      phone.addEventListener(type, () => {
-        this.#connected = type === 'up';
-        this.#draw();
-      });
-    }
-    phone.addEventListener('refused', (event) => {
-      this.#contacts = null;
-      if (!this.#meeting.call) this.#release();
-      showError(/** @type {CustomEvent} */ (event).detail);
+    phone.addEventListener('statechange', () => {
+      if (phone.state === 'connected' && phone.identity !== this.#identity) this.#setUser(phone.identity); // the request in signIn has failed
+      if (phone.error) {
+        this.#contacts = null;
+        if (!this.#meeting.call) this.#release();
+        showError(phone.error);
+      }
       this.#draw();
     });
   }
@@ -144,26 +135,6 @@ export class Dialer {
     window.addEventListener('pagehide', () => { if (!this.#meeting.call) this.#release(); });
   }
 
-  /**
-   * Leaves the call to a device of the user that has entered it later, because both publish under one name. Each tab
-   * states when it entered, by the gateway's clock: the order of the participants changes when one reconnects.
-   */
-  #leaveWhenMoved() {
-    const meeting = this.#meeting;
-    let entered = 0;
-    meeting.on('start', () => { entered = 0; });
-    meeting.onCall('event', (event, call) => {
-      if (!entered && event.type === 'snapshot') {
-        entered = Date.parse(/** @type {{time?: string}} */ (event).time ?? '');
-        call.setState({ entered });
-      }
-      const moved = entered > 0 && call.room.participants.some((p) => p.identity === this.#identity && !p.claimed && Number(p.state.entered) > entered);
-      if (!moved || !this.#own) return;
-      this.#own.shared = true;
-      meeting.end(MOVED);
-    });
-  }
-
   /** @param {string} identity @param {string} [name] @returns {Contacts} */
   #setUser(identity, name) {
     this.#identity = identity;
@@ -181,7 +152,7 @@ export class Dialer {
     } else if (meeting.credentials.token) { // if it is unusable, the stream is refused with the reason
       const { identities } = this.#setUser(me?.identity ?? '', me?.name);
       this.#watched = identities.join();
-      this.#phone.connect(identities);
+      this.#connect(identities);
     }
     this.#draw();
     $(this.#contacts ? 'dial-to' : 'dial-token').focus();
@@ -189,12 +160,12 @@ export class Dialer {
 
   /** The oldest call that rings for the user. */
   get #incoming() {
-    return [...this.#phone.calls.values()].find(({ id, state, from }) => state === 'ringing' && from !== this.#identity && !this.#handled.has(id));
+    return [...this.#phone?.calls.values() ?? []].find(({ id, state, from }) => state === 'ringing' && from !== this.#identity && !this.#handled.has(id));
   }
 
   /** A call that the user takes part in, but not in this tab. */
   get #elsewhere() {
-    return [...this.#phone.calls.values()].find(({ id, state }) => state === 'accepted' && id !== this.#own?.id);
+    return [...this.#phone?.calls.values() ?? []].find(({ id, state }) => state === 'accepted' && id !== this.#own?.id);
   }
 
   /** @param {boolean} video */
@@ -205,13 +176,13 @@ export class Dialer {
 
   /** @param {string[]} to */
   async #dial(to) {
-    if (this.#own) return;
+    if (this.#own || !this.#phone) return;
     const own = { id: '', entered: false };
     this.#own = own;
     showNote(null);
     const video = $input('dial-video').checked;
     try {
-      const call = await this.#phone.dial({ to, data: { video }, ...($input('dial-direct').checked && { direct: 'auto' }) });
+      const call = await this.#phone.dial(to, { data: { video }, ...($input('dial-direct').checked && { direct: 'auto' }) });
       own.id = call.id;
       if (this.#own === own && isOpen(call)) this.#openDevices(video);
       // The user has answered a call meanwhile. If the two crossed, the response is that very call.
@@ -240,13 +211,13 @@ export class Dialer {
     const call = this.#incoming;
     if (!call) return;
     this.#handled.add(call.id);
-    this.#phone.hangUp(call.id, 'decline');
+    this.#phone?.decline(call.id);
     this.#draw();
   }
 
   /** Acts on the state of this tab's call. */
   #follow() {
-    const call = this.#phone.calls.get(this.#own?.id ?? '');
+    const call = this.#phone?.calls.get(this.#own?.id ?? '');
     if (call?.state === 'accepted' && !this.#own?.entered) this.#enter(call, 'join');
     if (call && !isOpen(call)) {
       const notice = { title: OUTCOMES[call.state] ?? OUTCOMES.ended, detail: '', next: '' };
@@ -260,13 +231,12 @@ export class Dialer {
   /** @param {API.Call} call @param {Entrance} how */
   async #enter(call, how) {
     const own = this.#own;
-    if (!own) return;
+    if (!own || !this.#phone) return;
     own.entered = true;
     const meeting = this.#meeting;
-    const membership = new Membership({ base: meeting.base, room: call.room, name: meeting.name, identity: this.#identity, token: meeting.token });
+    let room;
     try {
-      await this.#phone.enter(call.id, how === 'accept' ? how : 'join');
-      await membership.join();
+      room = await this.#phone[how === 'accept' ? how : 'join'](call.id, { name: meeting.name, key: this.#page.key });
     } catch (error) {
       if (this.#own !== own) return;
       if (asProblem(error).problem === 'call-answered') own.shared = true;
@@ -275,24 +245,24 @@ export class Dialer {
       return;
     }
     if (this.#own !== own) {
-      membership.stop();
+      room.close();
       return;
     }
     own.shared = false;
     meeting.room = call.room;
-    this.#page.startCall(membership);
+    this.#page.startCall(room);
     this.#draw();
   }
 
   /** Hangs up this tab's call, and closes the devices. */
   #release() {
-    const call = this.#own?.shared ? undefined : this.#phone.calls.get(this.#own?.id ?? '');
+    const call = this.#own?.shared ? undefined : this.#phone?.calls.get(this.#own?.id ?? '');
     this.#own = null;
     this.#meeting.media.close();
     delete document.body.dataset.role;
     if (!call || !isOpen(call)) return;
     this.#handled.add(call.id);
-    this.#phone.hangUp(call.id);
+    this.#phone?.hangUp(call.id);
   }
 
   #giveUp() {
@@ -306,7 +276,7 @@ export class Dialer {
   }
 
   #draw() {
-    const own = this.#phone.calls.get(this.#own?.id ?? '');
+    const own = this.#phone?.calls.get(this.#own?.id ?? '');
     this.#drawRinging(own);
     this.#meeting.title = own ? this.#others(own) : 'Call';
     setText($('room'), this.#meeting.title);
@@ -316,16 +286,17 @@ export class Dialer {
     show($('sign-in'), !contacts);
     show($('dial-board'), contacts !== null);
     if (!contacts) return setStatus('Offline', 'quiet');
-    setStatus(this.#connected ? 'Online' : 'Connecting', this.#connected ? 'live' : 'warn');
+    const connected = this.#phone?.state === 'connected';
+    setStatus(connected ? 'Online' : 'Connecting', connected ? 'live' : 'warn');
     setText($('dial-identity'), this.#identity);
     show($('dial-notify'), globalThis.Notification?.permission === 'default');
     const elsewhere = this.#elsewhere;
     show($('dial-elsewhere'), elsewhere !== undefined && !this.#own);
     if (elsewhere) setText($('dial-elsewhere-text'), `You are in a call with ${this.#others(elsewhere)}.`);
-    contacts.draw(this.#phone.online);
+    contacts.draw(this.#phone?.online ?? new Map());
     if (!this.#own && !this.#incoming && this.#watched !== contacts.identities.join()) {
       this.#watched = contacts.identities.join();
-      this.#phone.connect(contacts.identities);
+      this.#phone?.watch(contacts.identities);
     }
     return undefined;
   }

@@ -25,7 +25,8 @@ const PRIORITY = { stage: 3, screen: 2, speaker: 1, other: 0 };
  * @property {boolean} speaking
  * @property {boolean} hand the participant has raised a hand
  * @property {boolean} [placeholder] the participant publishes no camera or microphone
- * @property {import('../../client/room/quality.js').Grade | null} grade null if unknown
+ * @property {boolean} [direct] it arrives from the participant's browser
+ * @property {{bars: number, text: string} | null} grade null if unknown
  */
 
 /** @param {string} name @returns {string} two letters at most */
@@ -67,30 +68,30 @@ export class Tiles {
   #tiles = new Map();
   /** @type {View[]} */
   #views = [];
-  /** @type {import('../../client/room/receiver.js').Receiver | null} */
-  #receiver = null;
+  /** @type {Set<string>} the tiles that hold a video element of the call, which decides when they go */
+  #playing = new Set();
+  #meeting;
   #paging = new Paging();
   #pager = new Pager((index) => {
     this.#paging.index = index;
     this.#redraw();
   });
   #pinned = '';
-  #sink = '';
-  #onBlocked;
 
-  /** @param {() => void} onBlocked called when the browser blocks audio until a click */
-  constructor(onBlocked) {
-    this.#onBlocked = onBlocked;
+  /** @param {import('../meeting.js').Meeting} meeting */
+  constructor(meeting) {
+    this.#meeting = meeting;
     new ResizeObserver(() => this.#redraw()).observe(this.#area);
-    for (const type of ['visibilitychange', 'leavepictureinpicture']) document.addEventListener(type, () => this.#redraw());
-  }
-
-  /** @returns {HTMLAudioElement} a new element, for audio that belongs to no tile */
-  audio() {
-    const audio = Object.assign(document.createElement('audio'), { autoplay: true });
-    this.#prepare(audio);
-    this.#area.after(audio);
-    return audio;
+    meeting.on('start', () => this.#redraw()); // or the call would choose the videos itself
+    meeting.onCall('videoadded', ({ detail: { id, video } }) => {
+      const blank = this.video(id);
+      blank.replaceWith(Object.assign(video, { tabIndex: -1, ariaLabel: blank.ariaLabel }));
+      this.#playing.add(id);
+    });
+    meeting.onCall('videoremoved', ({ detail: { id } }) => {
+      this.#playing.delete(id);
+      this.#hide(id, this.#tile(id));
+    });
   }
 
   /** @param {string} id @returns {HTMLVideoElement} */
@@ -103,14 +104,14 @@ export class Tiles {
     let tile = this.#tiles.get(id);
     if (tile) return tile;
     tile = cloneTemplate('tile');
-    const video = /** @type {HTMLVideoElement} */ (tile.querySelector('video'));
     const updateHasFrames = () => {
       // During a takeover, the video is in a second element (takeover.js).
-      if (!tile.querySelector('.cover')) tile.dataset.frames = String(video.videoWidth > 0);
+      if (!tile.querySelector('.cover')) tile.dataset.frames = String(Boolean(tile.querySelector('video')?.videoWidth));
     };
-    for (const type of ['resize', 'loadeddata', 'emptied']) video.addEventListener(type, updateHasFrames);
+    for (const type of ['resize', 'loadeddata', 'emptied']) tile.addEventListener(type, updateHasFrames, true);
     updateHasFrames();
-    this.#prepare(video);
+    const own = find(tile, 'video', HTMLVideoElement);
+    own.addEventListener('loadedmetadata', () => own.play().catch(() => {})); // muted video plays without a user gesture
     // Keyboard and mouse users click the pin button; on a touch screen the whole tile is the target.
     tile.addEventListener('click', (event) => {
       const button = /** @type {Element} */ (event.target).closest('.pin') !== null;
@@ -124,21 +125,9 @@ export class Tiles {
     return tile;
   }
 
-  /** @param {HTMLMediaElement} element */
-  #prepare(element) {
-    // The browser may block autoplay of an unmuted stream until the first click.
-    element.addEventListener('loadedmetadata', () => { element.play().catch((error) => { if (error.name === 'NotAllowedError') this.#onBlocked(); }); });
-    this.#useSpeaker(element);
-  }
-
-  /**
-   * Draws the current page, and tells the receiver which video it needs.
-   * @param {View[]} views all tiles of the call
-   * @param {import('../../client/room/receiver.js').Receiver | null} [receiver]
-   */
-  draw(views, receiver = null) {
+  /** Draws the current page, and tells the call which video it needs. @param {View[]} views all tiles of the call */
+  draw(views) {
     this.#views = views;
-    this.#receiver = receiver;
     this.#redraw();
   }
 
@@ -153,25 +142,17 @@ export class Tiles {
     for (const view of page.views.toReversed()) next = this.#tile(view.id, next);
     this.#layOut(page.views, width, page.count > 1 ? height - PAGER_HEIGHT : height);
     for (const view of page.views) this.#drawOne(view, view.id === stageId);
-    this.#receiver?.show(this.#demand(page.views, stageId));
+    const remote = page.views.filter((view) => !view.own && !view.placeholder);
+    this.#meeting.call?.show(remote.map((view) => ({ id: view.id, priority: remote.length > 1 ? priorityOf(view, stageId) : PRIORITY.other })));
     for (const [id, tile] of this.#tiles) if (!ids.has(id)) this.#hide(id, tile);
-  }
-
-  /** @param {View[]} views @param {string} stageId @returns {import('../../client/room/receiver.js').Demand} */
-  #demand(views, stageId) {
-    const remote = views.filter((view) => !view.own && !view.placeholder);
-    return new Map(remote.map((view) => [view.id, {
-      video: !document.hidden || document.pictureInPictureElement === this.video(view.id),
-      priority: remote.length > 1 ? priorityOf(view, stageId) : PRIORITY.other,
-    }]));
   }
 
   /** Takes a tile off the page. It stays in the document while it plays audio. @param {string} id @param {HTMLElement} tile */
   #hide(id, tile) {
     if (tile.contains(document.activeElement)) this.#pager.focus();
     show(tile, false);
-    if (this.#receiver?.uses(id)) return;
-    find(tile, 'video', HTMLVideoElement).srcObject = null;
+    if (this.#playing.has(id)) return;
+    for (const video of tile.querySelectorAll('video')) video.srcObject = null;
     tile.remove();
     this.#tiles.delete(id);
   }
@@ -185,7 +166,7 @@ export class Tiles {
     const data = {
       kind, own: String(own), stage: String(large), speaking: String(view.speaking),
       picture: String(view.videoOn && !view.muted.video && !view.paused),
-      path: this.#receiver?.sources.has(view.id) ? 'direct' : 'gateway',
+      path: view.direct ? 'direct' : 'gateway',
     };
     show(tile, true);
     for (const [key, value] of Object.entries(data)) if (tile.dataset[key] !== value) tile.dataset[key] = value;
@@ -226,27 +207,6 @@ export class Tiles {
     this.#area.dataset.scroll = String(bottom > height + 1);
     for (const [i, view] of others.entries()) setBox(this.#tile(view.id), boxes[i]);
     if (plan) setBox(this.#tile(stageId), plan.stage);
-  }
-
-  /** @param {string} id of an output device, '' for the default one */
-  setOutputDevice(id) {
-    this.#sink = id;
-    for (const element of this.#mediaElements()) this.#useSpeaker(element);
-  }
-
-  /** @param {HTMLMediaElement} element */
-  #useSpeaker(element) {
-    if (element.setSinkId && (element.sinkId ?? '') !== this.#sink) element.setSinkId(this.#sink).catch(() => {}); // if it was unplugged, the default device plays
-  }
-
-  /** Starts the media that the browser has blocked. Call it from a click handler. */
-  unblock() {
-    for (const element of this.#mediaElements()) element.play().catch(() => {});
-  }
-
-  /** @returns {HTMLMediaElement[]} */
-  #mediaElements() {
-    return [...this.#area.querySelectorAll('video'), ...$('call').querySelectorAll('audio')];
   }
 }
 

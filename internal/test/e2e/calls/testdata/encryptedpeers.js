@@ -1,8 +1,9 @@
 // Connects two peer connections inside an encrypted /meet page, and returns what the
 // receiving one has decoded after some seconds of media.
 async ({ senderEncrypts, receiverEncrypts, negotiation }) => {
-  const { createPeerConnection } = await import(document.querySelector('link[href$="/peerconnection.js"]').href);
-  const [sender, receiver] = [senderEncrypts, receiverEncrypts].map((encrypts) => (encrypts ? createPeerConnection({}) : new RTCPeerConnection()));
+  const { parseKey, startEncryption } = await import(document.querySelector('link[href$="/encryption/encryption.js"]').href);
+  window.encrypting ??= await startEncryption(await parseKey(location.hash.split('=')[1], 'secret'), () => {}, new AbortController().signal);
+  const [sender, receiver] = [senderEncrypts, receiverEncrypts].map((encrypts) => (encrypts ? window.encrypting({}) : new RTCPeerConnection()));
   const stream = document.querySelector('#preview').srcObject;
   const addTracks = (pc) => stream.getTracks().forEach((track) => pc.addTrack(track, stream));
   const pause = () => new Promise((resolve) => { setTimeout(resolve, 200); });
