@@ -46,7 +46,7 @@ func TestMeetShowsJoinRejections(t *testing.T) {
 	}{
 		{"locked", refusal{status: 403, body: map[string]string{"type": "/problems/room-locked"}}, "The room is locked.", false},
 		{"too many attempts", refusal{status: 429}, "Too many attempts.", false},
-		{"password", refusal{status: 403, body: map[string]string{"type": "/problems/join-refused"}}, "A password is needed here.", true},
+		{"password", refusal{status: 403, body: map[string]string{"type": "/problems/join-refused"}}, "This room needs an invite or a password.", true},
 		{"full", refusal{status: 503}, "There is no capacity at the moment.", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestMeetRenewsItsToken(t *testing.T) {
 	r := newFakeRoom(t)
 	r.set(func() { r.password, r.life = "open", 4*time.Second })
 	p := openTab(t, newBrowser(t), r.url+meeting+"&auto=1", "403")
-	p.until(refused + `'A password is needed here.'`)
+	p.until(refused + `'This room needs an invite or a password.'`)
 	p.run(chromedp.SendKeys(chromedp.ID("password"), "open\r"))
 	p.until(inCall + ` && window.sluice.call.camera.state === 'connected'`)
 	if seen := r.joined(t, 2); seen.Password != "open" {

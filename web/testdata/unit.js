@@ -57,6 +57,7 @@ export async function run() {
   moves(await import('../assets/client/sessionevents.js'), await import('../assets/client/player/takeover.js'));
   await canceledTakeover(await import('../assets/client/connection.js'), await import('../assets/client/publisher/whip.js'));
   fallback(await import('../assets/client/player/playback.js'), await import('../assets/client/player/hlsindex.js'));
+  chatLinks(await import('../assets/shared/chat.js'));
   mixInCall(await import('../assets/client/room/roster.js'));
   (await import('./direct.js')).directRules(equal);
   (await import('./charts.js')).charts(equal);
@@ -510,6 +511,17 @@ function callNotices(m, { Problem }) {
     [m.NOTICES.locked.title, ends.NOTICES.revoked.title, ends.NOTICES.ended.title, ends.NOTICES.expired.title]);
 }
 
+/** @param {typeof import('../assets/shared/chat.js')} chat */
+function chatLinks({ withLinks }) {
+  for (const want of [
+    'see {https://a.test/x?y=1#z}.', '({http://a.test/b_(c)}), {HTTPS://b.test}!', '<b>{https://a.test}</b>', '{https://a.test/}\u202egpj',
+    'javascript:alert(1) data:text/html,x', 'https://bank.test@a.test', 'https://... http://[', '',
+  ]) {
+    const parts = withLinks(want.replace(/[{}]/g, ''));
+    equal('links in a message', parts.map((part) => (typeof part === 'string' ? part : `{${part.getAttribute('href')}}`)).join(''), want);
+  }
+}
+
 /** @param {typeof import('../assets/meet/view.js')} m @param {typeof import('../assets/meet/tiles/tiles.js')} tiles @param {typeof import('../assets/client/room/roster.js')} rosters */
 function views(m, tiles, rosters) {
   const room = applyEvents(rosters, [wireEvent('snapshot', {
@@ -530,6 +542,7 @@ function views(m, tiles, rosters) {
   equal('a pinned tile takes the stage', tiles.onStage(shown, 'ann'), 'ann');
   equal('a removed tile leaves the stage', tiles.onStage(shown.slice(0, 2), 'ann-screen'), '');
   equal('initials', ['Ann', 'ann b. carr', '', ' ', '\u5f20\u4f1f'].map(tiles.initials), ['A', 'AC', '?', '?', '\u5f20']);
+  equal('a muted screen has no note', tiles.noteOf(partial({ kind: 'screen', muted: { audio: true } })), '');
   equal('moderator notes', [[true, true], [true, false], [false, true], [false, false]].map(([audio, video]) => tiles.noteOf(partial({ muted: { audio, video } }))),
     ['silenced and hidden by a moderator', 'silenced by a moderator', 'hidden by a moderator', '']);
 }

@@ -4,7 +4,8 @@
  */
 import { LevelMeter } from '../client/publisher/capture.js';
 import { NONE, canChooseSpeaker, devices, saveChoice, loadChoice } from '../client/publisher/media.js';
-import { $, $button, $input, $select, find, setText, show } from '../shared/ui.js';
+import { drawSwitch } from './sender.js';
+import { $, $input, $select, setText, show } from '../shared/ui.js';
 
 const LEVEL_MS = 66;
 
@@ -84,14 +85,8 @@ export class Lobby {
     }
     this.#drawPlaceholder(busy ? { title: 'Starting the camera', detail: '', next: 'Your browser may ask you to allow it.' } : notice, Boolean(videoTrack) && this.#media.camera);
     show($('retry-media'), Boolean(notice) && !busy);
-    for (const [which, kind, name] of /** @type {const} */ ([['microphone', 'audio', 'Microphone'], ['camera', 'video', 'Camera']])) {
-      const available = this.#media.track(kind) !== undefined;
-      const on = available && this.#media[which];
-      const button = $button(`lobby-${which}`);
-      button.disabled = !available;
-      button.setAttribute('aria-pressed', String(!on));
-      setText(find(button, '.label'), available ? `${name} ${on ? 'on' : 'off'}` : `No ${name.toLowerCase()}`);
-    }
+    drawSwitch('lobby-microphone', this.#media, 'microphone');
+    drawSwitch('lobby-camera', this.#media, 'camera');
     setText($('devices-words'), notice ? [notice.title, notice.detail, notice.next].filter(Boolean).join(' ') : '');
   }
 

@@ -8,7 +8,7 @@ import { BAD_INVITE, noticeFor } from '../client/problem.js';
 export const NOTICES = {
   left: { title: 'You left the call.', detail: '', next: '' },
   locked: { title: 'The room is locked.', detail: 'It does not accept new participants at the moment.', next: 'Ask a moderator to unlock it, then try again.' },
-  password: { title: 'A password is needed here.', detail: '', next: 'Enter it. If the room has none, ask the host for an invite link.' },
+  password: { title: 'This room needs an invite or a password.', detail: '', next: 'Ask the host for an invite link, or enter the password if you have one.' },
   reserved: { title: 'This identity belongs to a member.', detail: '', next: 'Enter that member’s token, or remove “identity” from the address.' },
   denied: { title: 'A moderator did not admit you.', detail: '', next: '' },
   crowded: { title: 'Too many people are waiting.', detail: '', next: 'Try again later.' },

@@ -135,15 +135,20 @@ export class Sender {
   drawButtons() {
     const silenced = this.#blocked.microphone;
     const { media } = this.#meeting;
-    const audio = media.track('audio') !== undefined;
-    const video = media.track('video') !== undefined;
-    const voice = !audio ? 'No microphone' : this.microphone ? 'Mute' : 'Unmute';
-    drawButton('switch-microphone', this.microphone, silenced ? 'Silenced' : voice, !audio, silenced ? 'A moderator silenced you' : voice);
+    if (silenced) drawButton('switch-microphone', this.microphone, 'Silenced', !media.track('audio'), 'A moderator silenced you');
+    else drawSwitch('switch-microphone', media, 'microphone');
     $('switch-microphone').dataset.silenced = String(silenced);
-    drawButton('switch-camera', this.camera, !video ? 'No camera' : this.camera ? 'Camera off' : 'Camera on', !video);
+    drawSwitch('switch-camera', media, 'camera');
     drawButton('share', this.screen !== null, this.screen ? 'Stop sharing' : 'Share screen');
     show($('share'), canShareScreen());
   }
+}
+
+/** Draws the button of a device, in the lobby or the call. @param {string} id @param {import('./meeting.js').Meeting['media']} media @param {'microphone' | 'camera'} which */
+export function drawSwitch(id, media, which) {
+  const [stop, start] = which === 'camera' ? ['Stop camera', 'Start camera'] : ['Mute', 'Unmute'];
+  if (media.track(DEVICES[which].kind)) drawButton(id, media[which], media[which] ? stop : start);
+  else drawButton(id, false, `No ${which}`, true);
 }
 
 /**

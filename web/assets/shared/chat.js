@@ -97,6 +97,25 @@ function createMessageRow(message) {
   const time = createElement('time', 'muted', Number.isNaN(when.getTime()) ? '' : when.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' }));
   time.setAttribute('datetime', message.time);
   head.append(createElement('strong', '', message.local ? 'You' : message.name), time);
-  item.append(head, createElement('p', 'message-text', message.text));
+  const text = createElement('p', 'message-text');
+  text.append(...withLinks(message.text));
+  item.append(head, text);
   return item;
+}
+
+/**
+ * Splits a text into strings and links. A link shows its own address, which ends before any character that is invisible
+ * or changes the direction. An address with a user name stays text, because that can pose as the host.
+ * @param {string} text @returns {(string | HTMLAnchorElement)[]}
+ */
+export function withLinks(text) {
+  return text.split(/\b(https?:\/\/[^\s<>"\p{C}]+)/iu).flatMap((part, i) => {
+    if (i % 2 === 0) return [part];
+    let end = part.length;
+    let unmatched = part.split(')').length - part.split('(').length;
+    while (/[.,;:!?'\]”’]/.test(part[end - 1]) || (part[end - 1] === ')' && unmatched-- > 0)) end--; // the sentence's punctuation
+    const href = part.slice(0, end);
+    const link = Object.assign(createElement('a', '', href), { href, target: '_blank', rel: 'noopener noreferrer', dir: 'ltr' });
+    return link.host && !link.username && !link.password ? [link, part.slice(end)] : [part];
+  });
 }

@@ -106,7 +106,7 @@ func (g *Guest) TryWrongPassword() {
 			document.querySelector('#refusal-title').textContent === %s && !document.querySelector('#join').disabled`, Quoted(title)), JoinLimit)
 	}
 	g.Click("join")
-	refused("A password is needed here.")
+	refused("This room needs an invite or a password.")
 	g.Fill("password", "not it")
 	g.Click("join")
 	refused("You cannot enter with this.")

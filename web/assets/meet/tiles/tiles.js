@@ -37,9 +37,9 @@ export function initials(name) {
 }
 
 /** @param {View} view @returns {string} a description of a moderator's mutes, or '' */
-export function noteOf({ muted }) {
-  if (muted.audio && muted.video) return 'silenced and hidden by a moderator';
-  if (muted.audio) return 'silenced by a moderator';
+export function noteOf({ kind, muted }) {
+  // Muting a person also mutes their screen, which seldom has audio. Their camera's tile says it.
+  if (muted.audio && kind !== 'screen') return muted.video ? 'silenced and hidden by a moderator' : 'silenced by a moderator';
   return muted.video ? 'hidden by a moderator' : '';
 }
 
