@@ -83,6 +83,7 @@ var mayImport = map[string][]string{
 	"egress/adapt":                {},
 	"events":                      {"github.com/coder/websocket", "golang.org/x/time"},
 	"events/webhook":              {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks"},
+	"examples/backend":            {"auth"},
 	"gateway/cert":                {"golang.org/x/crypto", "github.com/go-jose/go-jose"},
 	"gateway/doctor":              {"whip", "whep", "github.com/pion", "golang.org/x/sys"},
 	"gateway/gatewaytest":         {"internal/test/testenv", "internal/test/testlog", "internal/test/testwait", "gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys", "internal/test/sim", "internal/test/inspect"},
