@@ -184,7 +184,7 @@ func (c *conn) refusal(r bridge.Request, err error) response {
 	case status == http.StatusUnauthorized:
 		res.headers = []string{challenge}
 	case t.Name == "not-live":
-		res.status = base.StatusNotFound
+		res.status, res.reason = base.StatusNotFound, t.Title // its advice names a header of HTTP
 	}
 	return res
 }

@@ -35,15 +35,15 @@ type queue struct {
 	overflowed bool // packets are dropped until a keyframe
 }
 
-// push adds a packet, or reports false if a keyframe must come first.
-func (q *queue) push(p queuedPacket, key bool) bool {
+// push adds a packet, unless a keyframe must come first. It reports whether the client needs one.
+func (q *queue) push(p queuedPacket, key bool) (needsKey bool) {
 	if q.size > maxQueueSize || key && q.lag(p.since) > maxLag {
 		*q = queue{overflowed: true}
 	}
 	if q.overflowed = q.overflowed && !key; !q.overflowed {
 		q.packets, q.size = append(q.packets, p), q.size+p.size()
 	}
-	return !q.overflowed
+	return q.overflowed || q.lag(p.since) > maxLag
 }
 
 // pop removes the first packet, which must exist.

@@ -132,7 +132,7 @@ func (s *stream) release(now time.Time) {
 			continue
 		}
 		s.sequence++
-		if !s.queue.push(queuedPacket{p, now, s.timeline.translate(p.Timestamp), s.sequence}, s.canStartAt(p)) {
+		if s.queue.push(queuedPacket{p, now, s.timeline.translate(p.Timestamp), s.sequence}, s.canStartAt(p)) {
 			s.source.RequestKeyframe()
 		}
 		if p.Marker || s.kind == "audio" || s.queue.isDue(now) { // one write per frame

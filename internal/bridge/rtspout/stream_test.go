@@ -90,6 +90,19 @@ func TestSlowClientSkipsToKeyframe(t *testing.T) {
 	})
 }
 
+// A browser sends keyframes only on request.
+func TestSlowClientRequestsKeyframe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, src := newVideo()
+		for want := range 2 {
+			time.Sleep(maxLag)
+			if s.Write(packet(11+uint64(want), 1, false)); src.requests != want {
+				t.Errorf("got %d requests, want %d", src.requests, want)
+			}
+		}
+	})
+}
+
 func TestPacketsDoNotAllocate(t *testing.T) {
 	s, _ := newVideo()
 	p, batch := packet(10, 0, false), []byte(nil)
