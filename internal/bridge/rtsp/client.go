@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/bluenviron/gortsplib/v5/pkg/auth"
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
 	"github.com/bluenviron/gortsplib/v5/pkg/conn"
 	"github.com/bluenviron/gortsplib/v5/pkg/headers"
@@ -42,7 +41,7 @@ type client struct {
 
 	nextKeepAlive time.Time
 	sequence      atomic.Int64
-	authorizer    atomic.Pointer[auth.Sender]
+	authorizer    atomic.Pointer[authorizer]
 	closed        atomic.Bool
 }
 
@@ -129,11 +128,10 @@ func (c *client) send(method base.Method, u *base.URL, h base.Header) error {
 	if c.session != "" {
 		h["Session"] = base.HeaderValue{c.session}
 	}
-	req := &base.Request{Method: method, URL: u, Header: h}
 	if a := c.authorizer.Load(); a != nil {
-		a.AddAuthorization(req)
+		h["Authorization"] = base.HeaderValue{a.authorization(string(method), u.CloneWithoutCredentials().String())}
 	}
-	return c.messages.WriteRequest(req)
+	return c.messages.WriteRequest(&base.Request{Method: method, URL: u, Header: h})
 }
 
 // receive returns the next message. It responds to a request, with which a server checks that
@@ -154,9 +152,8 @@ func (c *client) acceptChallenge(res *base.Response) bool {
 	if res.StatusCode != base.StatusUnauthorized || c.user == nil {
 		return false
 	}
-	password, _ := c.user.Password()
-	a := &auth.Sender{WWWAuth: res.Header["WWW-Authenticate"], User: c.user.Username(), Pass: password}
-	if a.Initialize() != nil || strings.ContainsAny(a.User, "\r\n") { // Digest copies the user into a header
+	a := newAuthorizer(header(res, "WWW-Authenticate"), c.user)
+	if a == nil {
 		return false
 	}
 	c.authorizer.Store(a)
@@ -166,9 +163,8 @@ func (c *client) acceptChallenge(res *base.Response) bool {
 // setSession stores the session of a response to SETUP.
 func (c *client) setSession(res *base.Response) {
 	var s headers.Session
-	if s.Unmarshal(res.Header["Session"]) == nil {
-		c.session = s.Session
-	}
+	_ = s.Unmarshal(base.HeaderValue{strings.TrimSpace(header(res, "Session"))}) // it sets the ID even if the rest is invalid
+	c.session = cmp.Or(s.Session, c.session)
 	if s.Timeout != nil && *s.Timeout > 0 {
 		c.keepAliveInterval = min(time.Duration(*s.Timeout)*time.Second/2, maxKeepAliveInterval)
 	}
@@ -206,6 +202,7 @@ func (c *client) Close() error {
 	}
 	if c.session != "" {
 		defer time.AfterFunc(teardownTimeout, func() { _ = c.conn.Close() }).Stop()
+		_ = c.conn.SetDeadline(time.Time{}) // it has passed if the camera stalled
 		_ = c.send(base.Teardown, c.url, base.Header{})
 	}
 	return c.conn.Close()

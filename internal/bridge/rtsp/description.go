@@ -87,7 +87,7 @@ func chooseTrack(sections []*sdp.MediaDescription, kind string, aggregate *base.
 			continue
 		}
 		e := parseEncoding(m)
-		t := &track{url: u, payloadType: uint8(payloadType), clock: clock{rate: int64(e.rate)}, depacketizer: newDepacketizer(e)}
+		t := &track{video: e.video, url: u, payloadType: uint8(payloadType), clock: clock{rate: int64(e.rate)}, depacketizer: newDepacketizer(e)}
 		if _, lacking := t.depacketizer.(*unsupported); !lacking {
 			return t
 		}

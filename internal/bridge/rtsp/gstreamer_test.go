@@ -3,47 +3,13 @@
 package rtsp
 
 import (
-	_ "embed"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/camera"
 )
-
-//go:embed testdata/server.py
-var serverScript string
-
-// startGStreamer serves pipelines and returns the port.
-func startGStreamer(t *testing.T, pipelines []string) (port int) {
-	t.Helper()
-	testenv.Need(t, testenv.Root)
-	root := filepath.Join(testenv.ToolDir(t), "clients", "root")
-	found, _ := filepath.Glob(root + "/usr/lib/*/libgstrtspserver*")
-	if len(found) == 0 {
-		testenv.Missing(t, "gst-rtsp-server: run scripts/deps doctest")
-	}
-	libraries := fmt.Sprintf("LD_LIBRARY_PATH=%s/blas:%[1]s/lapack:%[1]s/pulseaudio", strings.TrimPrefix(filepath.Dir(found[0]), root))
-	cmd := exec.CommandContext(t.Context(), testenv.Tool(t, "chroot"), append([]string{root, "/usr/bin/python3", "-c", serverScript}, pipelines...)...)
-	cmd.Env, cmd.Stderr = []string{"HOME=/tmp", libraries}, os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err == nil {
-		t.Cleanup(func() { _ = cmd.Wait() })
-		_, err = fmt.Fscan(out, &port)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
-}
 
 func TestE2EGStreamer(t *testing.T) {
 	cases := []struct{ video, audio, want string }{
@@ -58,7 +24,7 @@ func TestE2EGStreamer(t *testing.T) {
 		pipelines = append(pipelines, "videotestsrc is-live=true ! video/x-raw,format=I420,width=160,height=96,framerate=25/1 ! "+c.video+
 			" name=pay0 audiotestsrc is-live=true ! audioconvert ! "+c.audio+" name=pay1")
 	}
-	port := startGStreamer(t, pipelines)
+	port := camera.StartGStreamer(t, 0, pipelines...).Port
 	for i, c := range cases {
 		t.Run(c.want, func(t *testing.T) {
 			r := mustPull(t, fmt.Sprintf("rtsp://admin:p%%40ss:w%%2Frd@127.0.0.1:%d/%d", port, i))

@@ -41,7 +41,7 @@ func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Read
 			err = ctx.Err()
 		}
 		if err == nil {
-			return &reader{client: c, tracks: tracks}, nil
+			return &reader{client: c, tracks: tracks, awaitsVideo: tracks[0].video}, nil
 		}
 		_ = c.Close()
 		moved, ok := errors.AsType[*statusError](err)

@@ -87,6 +87,15 @@ func TestPull(t *testing.T) {
 	})
 }
 
+func TestAudioPlaysWithoutKeyframe(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		r, start := mustPull(t, startCamera(t, camera.Config{Audio: true, FirstKeyframe: time.Hour}).URL), time.Now()
+		if _, err := r.Read(); err != nil || time.Since(start).Round(time.Second) != videoTimeout {
+			t.Errorf("got %v after %v, want audio after %v", err, time.Since(start), videoTimeout)
+		}
+	})
+}
+
 func TestCredentials(t *testing.T) {
 	const password = `p@ss/w#rd?%41 "ü\`
 	for name, c := range map[string]struct {
@@ -132,6 +141,10 @@ func TestEnd(t *testing.T) {
 			time.AfterFunc(time.Second, func() { end(cam, r) })
 			if _, err := readAll(r); !errors.Is(err, want) || time.Since(start) > bridge.SilenceTimeout+2*time.Second {
 				t.Errorf("got %v after %v, want %v", err, time.Since(start), want)
+			}
+			r.Close()
+			if time.Sleep(time.Second); errors.Is(want, os.ErrDeadlineExceeded) && cam.Teardowns() != 1 {
+				t.Errorf("%v: got %d requests to end the session, want 1", want, cam.Teardowns())
 			}
 		})
 	}

@@ -16,6 +16,9 @@ const (
 	// frameTimeout is how long packets may arrive without a usable frame. It exceeds the
 	// keyframe interval of cameras.
 	frameTimeout = time.Minute
+	// videoTimeout is how long audio is dropped while the first keyframe is awaited. Clients of
+	// HLS and RTSP would take the stream for audio alone. They wait 8 s for a source.
+	videoTimeout = 7 * time.Second
 	// packetOverhead makes empty packets count towards the size of a frame.
 	packetOverhead = 32
 )
@@ -26,10 +29,13 @@ type reader struct {
 	tracks []*track       // video first
 	start  time.Time      // arrival of the first packet
 	ready  []bridge.Frame // those that the last packet completed
+
+	awaitsVideo bool // there is a video track, and it has had no frame
 }
 
 // track is one RTP stream.
 type track struct {
+	video        bool
 	url          *base.URL
 	channel      int // of RTP; RTCP has the next
 	payloadType  uint8
@@ -37,6 +43,10 @@ type track struct {
 	clock        clock
 	size         int  // of the packets with the current timestamp, in bytes
 	ended        bool // the server has sent BYE
+
+	ssrc     uint32 // of the last packet of payloadType
+	sequence uint16 // of that packet, minus skipped
+	skipped  uint16 // packets of other types, which have used up sequence numbers
 }
 
 func (r *reader) Read() (f bridge.Frame, err error) {
@@ -72,8 +82,13 @@ func (r *reader) readPacket() (isMedia bool, err error) {
 		switch {
 		case in.Channel == t.channel+1:
 			r.handleRTCP(t, in.Payload)
-		case in.Channel == t.channel && p.Unmarshal(in.Payload) == nil && p.PayloadType == t.payloadType:
+		case in.Channel != t.channel || p.Unmarshal(in.Payload) != nil:
+		case p.PayloadType == t.payloadType:
+			p.SequenceNumber -= t.skipped
+			t.ssrc, t.sequence = p.SSRC, p.SequenceNumber
 			return true, r.handleRTP(t, &p, len(in.Payload))
+		case p.SSRC == t.ssrc && p.SequenceNumber-t.skipped == t.sequence+1: // such as a camera's metadata
+			t.skipped++
 		}
 	}
 	return false, nil
@@ -101,7 +116,8 @@ func (r *reader) handleRTP(t *track, p *rtp.Packet, size int) error {
 	t.depacketizer.push(p, func(timestamp uint32, f bridge.Frame) {
 		f.PTS = t.clock.at(timestamp)
 		f.DTS = f.PTS
-		if !t.clock.repeats(f.PTS) {
+		r.awaitsVideo = r.awaitsVideo && !t.video && time.Since(r.start) < videoTimeout
+		if !t.clock.repeats(f.PTS) && !r.awaitsVideo {
 			r.ready = append(r.ready, f)
 		}
 	})

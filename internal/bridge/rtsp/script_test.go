@@ -108,6 +108,16 @@ var streams = map[string]struct{ input, want string }{
 			packet(0, 1, 0, "6588") + packet(0, 3, 7200, "419a") + packet(0, 4, 9000, "6588"),
 		"H264 0s " + keyframe + ",H264 100ms " + keyframe,
 	},
+	"marked parameter sets": {
+		setup(section("video", "H264/90000", "")) + packet(0, 1, 0, "419a") + packet(0, 2, 3600, sps) + packet(0, 3, 3600, pps) + packet(0, 4, 3600, "6588"),
+		"H264 40ms " + keyframe,
+	},
+	"another payload type between frames": {
+		setup(section("video", "H264/90000", "sprop-parameter-sets=Z0LgH9oKNkA=,aM48gA==")) + packet(0, 1, 0, "6588") +
+			interleave(0, &rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 112, SequenceNumber: 2}}) +
+			interleave(0, &rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 113, SequenceNumber: 3, SSRC: 1}}) + packet(0, 3, 3600, "419a"),
+		"H264 0s " + keyframe + ",H264 40ms 00000002419a",
+	},
 	"back channel, metadata and an unsupported alternative": {
 		setup(section("application", "vnd.onvif.metadata/90000", "")+section("audio", "PCMU/8000", "")+"a=sendonly\n"+section("audio", "G726-32/8000", "")+pcma) +
 			packet(0, 1, 0, "01"),
@@ -177,6 +187,19 @@ func TestRedirect(t *testing.T) {
 	}
 }
 
+const digestChallenge = "RTSP/1.0 401 Unauthorized\r\nWWW-Authenticate: Digest realm=\"r\", nonce=\"n\", qop=\"auth\", opaque=\"o\"\r\n\r\n"
+
+func TestHeadersOfTeardown(t *testing.T) {
+	s := &script{inputs: []string{digestChallenge + strings.ReplaceAll(setup(pcma), "Session: 1", "Session: 1;timeout=60 ")}}
+	_, err := s.pull(t.Context(), "rtsp")
+	_, got, _ := strings.Cut(s.sent.String(), "TEARDOWN")
+	for _, want := range []string{"Session: 1\r", `opaque="o"`, "qop=auth, nc=00000005"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q after %v, want %q in it", got, err, want)
+		}
+	}
+}
+
 func TestMalformed(t *testing.T) {
 	for name, input := range map[string]string{
 		"redirect loop":   moved("/marker"),
@@ -199,6 +222,7 @@ func FuzzPull(f *testing.F) {
 		f.Add(c.input)
 	}
 	f.Add(moved("/other"))
+	f.Add(digestChallenge + setup(pcma))
 	f.Add(setup(section("audio", "MP4A-LATM/90000", "")) + packet(0, 1, 0, "200011901fe00808"))
 	f.Fuzz(func(t *testing.T, input string) {
 		all, err := (&script{inputs: []string{input}}).pull(t.Context(), "rtsp")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,13 +61,26 @@ func (v *video) push(p *rtp.Packet, emit emitter) {
 	for i, payload := range payloads {
 		v.seq++
 		now := time.Unix(0, int64(v.seq))
-		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: p.Timestamp, Marker: p.Marker && i == len(payloads)-1, Payload: payload, Arrived: now})
+		marker := p.Marker && i == len(payloads)-1 && !v.precedesPicture(payload)
+		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: p.Timestamp, Marker: marker, Payload: payload, Arrived: now})
 		for u, ok := v.assembler.Next(now); ok; u, ok = v.assembler.Next(now) {
 			if u.Data != nil {
 				emit(uint32(u.Time), bridge.Frame{Format: v.format, Key: u.Key, Data: u.Data})
 			}
 		}
 	}
+}
+
+// precedesPicture reports whether a payload is a parameter set, a delimiter or a leading SEI.
+// These end no frame, although some cameras mark them.
+func (v *video) precedesPicture(payload []byte) bool {
+	switch {
+	case len(payload) == 0:
+		return false
+	case v.format.Codec == frames.H264:
+		return slices.Contains([]byte{6, 7, 8, 9}, payload[0]&0x1f)
+	}
+	return v.format.Codec == frames.H265 && slices.Contains([]byte{32, 33, 34, 35, 39}, payload[0]>>1&0x3f)
 }
 
 // split returns the payload or, for H264, the NAL units that it completes. Some cameras send

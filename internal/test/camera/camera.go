@@ -1,6 +1,6 @@
-// Package camera is an RTSP camera for tests, also those in sim.Run.
+// Package camera has RTSP cameras for tests: GStreamer, and Camera, which also works in sim.Run.
 //
-// It sends 25 frames/s of H264 at 160x96, with valid headers and undecodable data. Every fifth
+// A Camera sends 25 frames/s of H264 at 160x96, with valid headers and undecodable data. Every fifth
 // frame is a keyframe, and the parameter sets are only in the SDP.
 package camera
 
@@ -29,6 +29,8 @@ type Config struct {
 	User, Password string // required by Digest authentication, unless User is empty
 	Basic          bool   // Basic authentication instead
 	Audio          bool   // also send PCMU
+	// FirstKeyframe is the time from Start before which there are only other frames.
+	FirstKeyframe time.Duration
 }
 
 // Camera serves one stream at every path.
@@ -42,6 +44,7 @@ type Camera struct {
 	stream         *gortsplib.ServerStream
 	ready          chan struct{} // closed once stream is initialized
 	open, accepted atomic.Int64
+	teardowns      atomic.Int64
 	stalled        atomic.Bool
 }
 
@@ -90,6 +93,9 @@ func (c *Camera) Connections() int { return int(c.open.Load()) }
 // Accepted returns the number of connections so far.
 func (c *Camera) Accepted() int { return int(c.accepted.Load()) }
 
+// Teardowns returns the number of TEARDOWN requests so far.
+func (c *Camera) Teardowns() int { return int(c.teardowns.Load()) }
+
 // Stall stops or resumes the media. The connections stay open.
 func (c *Camera) Stall(stalled bool) { c.stalled.Store(stalled) }
 
@@ -106,7 +112,7 @@ func (c *Camera) send(medias []*description.Media, stop <-chan struct{}) {
 			continue
 		}
 		slice := []byte{0x41, 0x9a}
-		if n%5 == 0 {
+		if n%5 == 0 && at.Sub(start) >= c.cfg.FirstKeyframe {
 			slice = []byte{0x65, 0x88}
 		}
 		filler := bytes.Repeat([]byte{0x80 | byte(n)}, 320)
@@ -130,6 +136,12 @@ func (h handler) OnConnOpen(*gortsplib.ServerHandlerOnConnOpenCtx) {
 }
 
 func (h handler) OnConnClose(*gortsplib.ServerHandlerOnConnCloseCtx) { h.open.Add(-1) }
+
+func (h handler) OnRequest(_ *gortsplib.ServerConn, req *base.Request) {
+	if req.Method == base.Teardown {
+		h.teardowns.Add(1)
+	}
+}
 
 func (handler) OnStreamWriteError(*gortsplib.ServerHandlerOnStreamWriteErrorCtx) {}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/rtsp"
+	"github.com/sluicemedia/sluice/internal/test/camera"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
@@ -74,9 +75,25 @@ func TestContinuity(t *testing.T) {
 		if n := c.read(2 * time.Second); n[0] != 0 || n[1] == 0 || n[2] == 0 {
 			t.Errorf("got %v packets, want all but video", n)
 		}
+		r.Call("", "PATCH", "/v1/rooms/demo/publications/main", "moderate-key", `{"muted":{"video":false}}`)
+		c.wantMedia()
 		r.publish("other", "H264")
 		r.Set(`{"program":"other"}`)
 		c.wantMedia()
+	})
+}
+
+// A camera's audio starts at once, but its video only at a keyframe.
+func TestWaitsForVideoOfCamera(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		r := startRoom(t, fixture.WithDialLoopback)
+		l, err := sim.ClientEnv(t).ListenTCP("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		cam := camera.Start(t, l, camera.Config{Audio: true, FirstKeyframe: 5 * time.Second})
+		r.Call("", "PUT", "/v1/rooms/demo/sources/main", admin, `{"on_demand":true,"url":"`+cam.URL+`"}`)
+		r.play(viewerKey).wantMedia()
 	})
 }
 

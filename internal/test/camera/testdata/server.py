@@ -1,4 +1,4 @@
-"""Serves each argument as a pipeline at /0, /1 and so on, with Digest, and prints the port."""
+"""Takes a port and pipelines. Serves them at /0, /1 and so on, with Digest, and prints the port."""
 
 import sys
 
@@ -17,13 +17,14 @@ permissions = GstRtspServer.RTSPPermissions()
 for name in "access", "construct":
     permissions.add_permission_for_role("user", "media.factory." + name, True)
 
-server = GstRtspServer.RTSPServer(address="127.0.0.1", service="0")
+server = GstRtspServer.RTSPServer(address="127.0.0.1", service=sys.argv[1])
 server.set_auth(auth)
-for i, pipeline in enumerate(sys.argv[1:]):
+for i, pipeline in enumerate(sys.argv[2:]):
     factory = GstRtspServer.RTSPMediaFactory()
     factory.set_launch(pipeline)
     factory.set_permissions(permissions)
     server.get_mount_points().add_factory(f"/{i}", factory)
-server.attach(None)
+if not server.attach(None):
+    sys.exit("cannot listen")
 print(server.get_bound_port(), flush=True)
 GLib.MainLoop().run()
