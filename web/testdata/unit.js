@@ -83,7 +83,7 @@ async function truncatedAnswer({ openSession }) {
   };
   const error = await openSession('http://node/whep/demo', 'v=0', { token: '', signal: new AbortController().signal }).catch((e) => e);
   window.fetch = fetch;
-  equal('a truncated answer has status 0', [error.name, error.status], ['Problem', 0]);
+  equal('a truncated answer has status 0', [error.name, error.status], ['SluiceError', 0]);
   equal('the session of a lost answer is ended', requests, ['POST /whep/demo', 'DELETE /s/1']);
 }
 
