@@ -94,7 +94,13 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 		ended := make(chan session.Cause, 1)
 		copying.Go(func() {
 			defer st.cancel()
-			ended <- copyFrames(ctx, r, st.request.Protocol == bridge.RTMP, func(f bridge.Frame) { st.write(ctx, f) }, log)
+			write := func(f bridge.Frame) { st.write(ctx, f) }
+			if st.request.Protocol == bridge.SRT {
+				s := startSmoother(ctx, write)
+				defer s.close()
+				write = s.write
+			}
+			ended <- copyFrames(ctx, r, st.request.Protocol == bridge.RTMP, write, log)
 		})
 		if cause = st.follow(ctx); len(ended) > 0 {
 			cause = <-ended

@@ -1,0 +1,73 @@
+package ingest
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+const (
+	// maxHold is the longest that a smoother delays a frame.
+	maxHold = 500 * time.Millisecond
+	// maxHeld is the number of frames of one track at which a smoother's write blocks.
+	maxHeld = 64
+	// holdWindow is how long late audio sets the delay, at least.
+	holdWindow = 2 * time.Second
+)
+
+// smoother undoes the bundling of audio in MPEG-TS, where ffmpeg sends up to 350 ms at once, and
+// that much after its video. A browser would play such audio late, and take half a minute to delay
+// the video as well. Both tracks leave evenly, as late as the most delayed recent audio.
+type smoother struct {
+	audio, video chan heldFrame
+	running      sync.WaitGroup
+	window       time.Time // its start
+	// The latest time at which the stream's clock showed 0, by the audio of this window and the last.
+	zero, lastZero time.Time
+}
+
+type heldFrame struct {
+	bridge.Frame
+	due time.Time
+}
+
+// startSmoother calls write from one goroutine for each track.
+func startSmoother(ctx context.Context, write func(bridge.Frame)) *smoother {
+	s := &smoother{audio: make(chan heldFrame, maxHeld), video: make(chan heldFrame, maxHeld)}
+	for _, queue := range []chan heldFrame{s.audio, s.video} {
+		s.running.Go(func() {
+			for f := range queue {
+				_ = retry.Sleep(ctx, time.Until(f.due)) // the rest then follows at once
+				write(f.Frame)
+			}
+		})
+	}
+	return s
+}
+
+func (s *smoother) write(f bridge.Frame) {
+	now, queue := time.Now(), s.video
+	if now.Sub(s.window) >= holdWindow {
+		s.window, s.zero, s.lastZero = now, time.Time{}, s.zero
+	}
+	if !f.Format.Video {
+		if queue = s.audio; now.Add(-f.DTS).After(s.zero) {
+			s.zero = now.Add(-f.DTS)
+		}
+	}
+	hold := max(0, s.zero.Add(f.DTS).Sub(now), s.lastZero.Add(f.DTS).Sub(now))
+	if len(queue) > maxHeld/2 { // more frames than real time brings
+		hold = 0
+	}
+	queue <- heldFrame{f, now.Add(min(hold, maxHold))}
+}
+
+// close waits for the held frames.
+func (s *smoother) close() {
+	close(s.audio)
+	close(s.video)
+	s.running.Wait()
+}
