@@ -58,6 +58,13 @@ type KeyframeRequester interface {
 	RequestKeyframe()
 }
 
+// Metered is implemented by a Reader whose peer can make it hold large incomplete frames.
+type Metered interface {
+	// Meter is called before the first Read. The Reader then reports each change in the bytes
+	// that it holds, from any goroutine. report may call Close.
+	Meter(report func(change int))
+}
+
 // Writer sends frames to a peer. Times are not negative, the DTS of a track never decreases,
 // and video begins with a keyframe. Keyframes contain their parameter sets.
 type Writer interface {

@@ -34,7 +34,8 @@ type Config struct {
 	FFmpeg     *ffmpeg.Tool
 	Transcoder *transcode.Service
 
-	AudioBitrate  int // of converted audio, in bit/s
+	Memory        int64 // for incomplete frames, in bytes; at least 24 MiB are used
+	AudioBitrate  int   // of converted audio, in bit/s
 	RepairBFrames bool
 	Log           *slog.Logger
 }
@@ -43,6 +44,7 @@ type Config struct {
 // forward to it. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
+	memory  memory
 	serving sync.WaitGroup // calls of Serve and receive
 
 	mu       sync.Mutex // guards the fields below
@@ -54,6 +56,7 @@ type Service struct {
 // New returns a Service and registers its RPC handler.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, streams: map[*stream]struct{}{}, received: map[string]chan<- url.Values{}}
+	s.memory = memory{limit: max(cfg.Memory, minMemory), held: map[*meteredReader]int64{}}
 	cfg.RPC.HandleStream("POST "+forwardPath, s.receive)
 	return s
 }
@@ -115,6 +118,7 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	if k, ok := r.(bridge.KeyframeRequester); ok {
 		p.media.requestKeyframe = k.RequestKeyframe
 	}
+	r = s.memory.meter(r)
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)

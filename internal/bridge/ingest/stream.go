@@ -89,6 +89,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 	}
 	cause := session.CausePeerClosed
 	if r, err := e.Accept(); err == nil {
+		r = st.service.memory.meter(r)
 		log := cfg.Log.With("protocol", st.request.Protocol, "room", st.request.Room, "publication", st.request.Publication)
 		var copying sync.WaitGroup
 		ended := make(chan session.Cause, 1)

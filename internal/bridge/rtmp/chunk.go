@@ -31,6 +31,7 @@ type chunkReader struct {
 	accepted   bool // the peer may send media
 	streams    map[int]*chunkStream
 	unfinished int
+	report     func(change int) // of the bytes allocated for them
 }
 
 // chunkStream holds the last header of a chunk stream, and the body of its incomplete message.
@@ -57,6 +58,7 @@ func (r *chunkReader) read() (m message, complete bool, err error) {
 			if r.accepted {
 				room = max(room, maxReserved)
 			}
+			r.report(min(room, s.length) - cap(s.body))
 			s.body = append(make([]byte, 0, min(room, s.length)), s.body...)
 		}
 		s.body = append(s.body, part.rest...)
@@ -74,6 +76,7 @@ func (r *chunkReader) read() (m message, complete bool, err error) {
 func (r *chunkReader) release(s *chunkStream) {
 	if s != nil && s.body != nil {
 		r.unfinished -= s.length
+		r.report(-cap(s.body))
 		s.body = nil
 	}
 }

@@ -44,7 +44,7 @@ type conn struct {
 
 func newConn(socket net.Conn) *conn {
 	c := &conn{socket: socket, sending: make(chan struct{}, 1), chunkSize: defaultChunkSize}
-	c.chunks = chunkReader{in: bufio.NewReaderSize(c, bufferSize), size: defaultChunkSize, streams: map[int]*chunkStream{}}
+	c.chunks = chunkReader{in: bufio.NewReaderSize(c, bufferSize), size: defaultChunkSize, streams: map[int]*chunkStream{}, report: func(int) {}}
 	return c
 }
 

@@ -46,6 +46,14 @@ var errFrameSize = malformed("a frame is larger than %d MiB", bridge.MaxFrameSiz
 
 func (r *reader) Close() error { return r.conn.socket.Close() }
 
+// Meter implements bridge.Metered.
+func (r *reader) Meter(report func(change int)) {
+	r.conn.chunks.report = report
+	for _, s := range r.conn.chunks.streams {
+		report(cap(s.body))
+	}
+}
+
 // decode returns a frame whose PTS is relative to the message, or one without data.
 func (r *reader) decode(m message) (bridge.Frame, error) {
 	switch {

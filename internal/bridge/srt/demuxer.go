@@ -44,6 +44,15 @@ type demuxer struct {
 	err    error
 }
 
+// size returns the bytes of the buffers that can be large.
+func (d *demuxer) size() int {
+	n := cap(d.early)
+	for _, t := range d.tracks {
+		n += cap(t.data)
+	}
+	return n
+}
+
 // tsPacket is a transport stream packet that has a payload.
 type tsPacket struct {
 	pid           uint16

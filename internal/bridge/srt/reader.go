@@ -11,9 +11,10 @@ import (
 
 // reader implements bridge.Reader. Packets that yield no frame count as silence.
 type reader struct {
-	from    *receiver
-	demuxer demuxer
-	err     error // returned after the remaining frames
+	from     *receiver
+	demuxer  demuxer
+	reported int   // bytes of demuxer
+	err      error // returned after the remaining frames
 }
 
 func (r *reader) Read() (bridge.Frame, error) {
@@ -31,6 +32,7 @@ func (r *reader) Read() (bridge.Frame, error) {
 			if ok {
 				r.err = r.demuxer.write(p.Data())
 				p.Decommission()
+				r.from.account(&r.reported, r.demuxer.size())
 			} else {
 				r.err = r.demuxer.end(io.EOF)
 			}
@@ -40,6 +42,9 @@ func (r *reader) Read() (bridge.Frame, error) {
 	}
 	return bridge.Frame{}, net.ErrClosed
 }
+
+// Meter implements bridge.Metered.
+func (r *reader) Meter(report func(change int)) { r.from.report.Store(&report) }
 
 func (r *reader) Close() error {
 	r.from.close()

@@ -2,6 +2,7 @@ package srt
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/datarhei/gosrt/circular"
@@ -28,6 +29,7 @@ type receiver struct {
 	out    chan packet.Packet // closed at the end of the connection
 	closed chan struct{}
 	once   sync.Once
+	report atomic.Pointer[func(change int)] // see bridge.Metered
 
 	// Only run uses the rest.
 	keys       crypto.Crypto // nil without encryption
@@ -38,6 +40,7 @@ type receiver struct {
 	clock     time.Duration
 	next      uint32 // the sequence number of window[0]
 	window    []slot
+	reported  int // bytes of window
 	needsACK  bool
 	ackNumber uint32
 	ackTimes  [ackHistory]time.Time // by ACK number
@@ -75,6 +78,14 @@ func (r *receiver) close() {
 	})
 }
 
+// account reports the new size of a buffer.
+func (r *receiver) account(reported *int, size int) {
+	if report := r.report.Load(); report != nil && size != *reported {
+		(*report)(size - *reported)
+		*reported = size
+	}
+}
+
 // run returns after close, or when the sender has shut down and all its packets are in r.out.
 func (r *receiver) run() {
 	defer close(r.out)
@@ -89,6 +100,7 @@ func (r *receiver) run() {
 			r.deliver()
 			r.acknowledge()
 			r.repeatNAK()
+			r.account(&r.reported, len(r.window)*mtu)
 		case p := <-r.in:
 			switch h := p.Header(); {
 			case !h.IsControlPacket:

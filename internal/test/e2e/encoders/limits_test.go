@@ -64,6 +64,7 @@ func TestE2EInputLimits(t *testing.T) {
 	before := peak()
 
 	n.exceedRTMP(t)
+	n.exceedTogether(t)
 	n.exceedSRT(t)
 	n.exceedRTSP(t)
 	n.exceedTimeouts(t)
@@ -163,6 +164,25 @@ func (n *cappedNode) exceedRTMP(t *testing.T) {
 			n.wantRefusal(t, "RTMP "+c.name, c.reason, endedSessionsPath, func(room string) { sendUntilClosed(t, n.rtmp, rawPublish(room), c.input) })
 		}
 	}
+}
+
+// exceedTogether opens connections that each stay within the limits, but hold 256 MiB in all.
+func (n *cappedNode) exceedTogether(t *testing.T) {
+	t.Helper()
+	almost := make([]byte, 8<<20-1)
+	input := slices.Concat(rawMessage(1, "\x00\x7f\xff\xff"), rawChunk(1, 9, 8<<20, almost), rawChunk(2, 9, 8<<20, almost))
+	n.wantRefusal(t, "RTMP connections together", "memory for incomplete frames", endedSessionsPath, func(room string) {
+		var sending sync.WaitGroup
+		for i := range 16 {
+			c, err := net.Dial("tcp", n.rtmp)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			sending.Go(func() { _, _ = (&net.Buffers{rawPublish(fmt.Sprint(room, "/p", i, "/key")), input}).WriteTo(c) })
+		}
+		sending.Wait()
+	})
 }
 
 // rawChunk returns the first RTMP chunk of a message, on chunk stream 64 + stream.
