@@ -13,14 +13,16 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// maxLead is how far a paced stream may be ahead of real time.
-const maxLead = 2 * time.Second
+// maxLead is how far a stream over TCP may be ahead of real time, so that a file that is sent at
+// full speed plays at its own. An RTSP server may begin with all frames since its last keyframe.
+var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP: 15 * time.Second}
 
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
-// returns why the stream ended. With paced, a file that is sent at full speed plays in real time.
-func copyFrames(ctx context.Context, r bridge.Reader, paced bool, write func(bridge.Frame), log *slog.Logger) session.Cause {
+// returns why the stream ended.
+func copyFrames(ctx context.Context, r bridge.Reader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
 	var times timeline
 	var sets parameterSets
+	lead, paced := maxLead[protocol]
 	for began := time.Now(); ; {
 		f, err := r.Read()
 		if err == nil {
@@ -40,7 +42,7 @@ func copyFrames(ctx context.Context, r bridge.Reader, paced bool, write func(bri
 		now := time.Now()
 		times.place(&f, now)
 		// An encoder whose clock is up to 0.2 % fast must not fall ever further behind.
-		if wait := (f.DTS-origin)/1000*998 - maxLead - now.Sub(began); paced && wait > 0 {
+		if wait := (f.DTS-origin)/1000*998 - lead - now.Sub(began); paced && wait > 0 {
 			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
 		}
 		write(f)

@@ -101,7 +101,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 				defer s.close()
 				write = s.write
 			}
-			ended <- copyFrames(ctx, r, st.request.Protocol == bridge.RTMP, write, log)
+			ended <- copyFrames(ctx, r, st.request.Protocol, write, log)
 		})
 		if cause = st.follow(ctx); len(ended) > 0 {
 			cause = <-ended

@@ -30,7 +30,8 @@ type reader struct {
 	start  time.Time      // arrival of the first packet
 	ready  []bridge.Frame // those that the last packet completed
 
-	awaitsVideo bool // there is a video track, and it has had no frame
+	awaitsVideo bool             // there is a video track, and it has had no frame
+	report      func(change int) // of the sizes of tracks; nil without Meter
 }
 
 // track is one RTP stream.
@@ -71,6 +72,9 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 	return f, nil
 }
 
+// Meter implements bridge.Metered.
+func (r *reader) Meter(report func(change int)) { r.report = report }
+
 // readPacket processes one packet and reports whether it carried media.
 func (r *reader) readPacket() (isMedia bool, err error) {
 	in, err := r.nextPacket()
@@ -106,11 +110,15 @@ func (r *reader) handleRTP(t *track, p *rtp.Packet, size int) error {
 			}
 		}
 	}
+	before := t.size
 	if p.Timestamp != t.clock.timestamp {
 		t.size = 0
 	}
 	if t.size += size + packetOverhead; t.size > bridge.MaxFrameSize {
 		return malformed("a frame exceeds 8 MiB")
+	}
+	if r.report != nil {
+		r.report(t.size - before)
 	}
 	t.clock.advance(p.Timestamp)
 	t.depacketizer.push(p, func(timestamp uint32, f bridge.Frame) {
