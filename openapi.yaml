@@ -478,6 +478,44 @@ paths:
             example: { player: 6f1c0a52d3b94e7a8c21, first_frame_ms: 900, played_ms: 0, width: 1280, height: 720, device: tv }
       responses: *receipt
     options: *options
+  /v1/streams:
+    get:
+      tags: [rooms]
+      summary: List the public streams
+      description: Lists the rooms with `listed` that anyone can play, live or not. The result may be a second old.
+      security: []
+      parameters: &streamsPage
+        - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
+      responses: &streamsResponses
+        "200":
+          description: One page, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [items, next]
+                properties:
+                  items: { type: array, items: { $ref: "#/components/schemas/roomInfo" } }
+                  next: { $ref: "#/components/schemas/next" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, security: [], parameters: *streamsPage, responses: *streamsResponses }
+    options: *options
+  /v1/rooms/{room}/info:
+    parameters: [{ $ref: "#/components/parameters/room" }, *hlsKey]
+    get:
+      tags: [rooms]
+      summary: Describe a room to a viewer
+      description: Requires the same access as `index.m3u8`, even if HLS is off. A room that does not exist is described as not live.
+      responses: &roomInfoResponses
+        "200":
+          description: What a player shows about the room.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/roomInfo" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, responses: *roomInfoResponses }
+    options: *options
   /v1/me:
     get:
       tags: [rooms]
@@ -2262,6 +2300,17 @@ components:
         text/html:
           schema: { type: string }
   schemas:
+    roomInfo:
+      type: object
+      additionalProperties: false
+      required: [name, title, poster, live, audience]
+      properties:
+        name: { $ref: "#/components/schemas/name" }
+        title: { type: string, description: Plain text; empty if there is none. }
+        poster: { type: string, description: The URL of an image; empty if there is none. }
+        live: { type: boolean }
+        audience: { type: integer, minimum: 0, description: "WebRTC, RTSP and HLS viewers." }
+      example: { name: demo, title: Town hall, poster: "https://example.org/hall.jpg", live: true, audience: 42 }
     playerReport:
       type: object
       description: At most 1024 bytes. The counters are totals since the session began. WHEP sessions ignore the last four fields.
@@ -2427,6 +2476,9 @@ components:
       additionalProperties: false
       properties:
         name: { type: [string, "null"], pattern: "^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$" }
+        title: { type: [string, "null"], maxLength: 128, description: "Plain text that viewers see in place of the name. At most 128 bytes." }
+        poster: { type: [string, "null"], maxLength: 1024, pattern: "^(https?://.+)?$", description: "The URL of an image for the player, the start page and link previews. The node never fetches it." }
+        listed: { type: [boolean, "null"], description: "Whether the start page and `/v1/streams` show the room while it is public." }
         wait: { type: [boolean, "null"], description: Whether viewers may connect before the publisher. }
         conflict: { type: [string, "null"], enum: [reject, replace, null], description: How to handle a second publisher on a live publication. }
         max_publications: { type: [integer, "null"], minimum: 0, maximum: 1000000, description: "0: the node's default." }
@@ -2462,12 +2514,13 @@ components:
         e2ee: { type: [boolean, "null"], description: "Whether clients encrypt the media end to end. It excludes `record`, `transcode`, `hls`, `rtsp` and `mix` (409 `room-encrypted`), and cannot change while the room has a publisher or a running recording (409 `room-in-use`)." }
         locked: { type: [boolean, "null"], description: "If true, only moderators may join or start a session. Current participants are not affected." }
         protected: { type: [boolean, "null"], description: Read-only. Such fields are accepted so that the body of a GET can be sent back; changing one returns 422. Ignored if `password` is set. }
-        created: { type: [string, "null"], description: "Read-only. Marks the body as a copy: `warnings` and `on_air` are then ignored, as are `live`, `publications` and `viewers` while the room is in use. A POST of a copy ignores all read-only fields except `protected`." }
+        created: { type: [string, "null"], description: "Read-only. Marks the body as a copy: `warnings`, `on_air` and `audience` are then ignored, as are `live`, `publications` and `viewers` while the room is in use. A POST of a copy ignores all read-only fields except `protected`." }
         warnings: { type: [array, "null"], items: { type: [string, "null"] }, description: Read-only. }
         on_air: { type: [object, "null"], description: Read-only. }
         live: { type: [boolean, "null"], description: Read-only. }
         publications: { type: [integer, "null"], description: Read-only. }
         viewers: { type: [integer, "null"], description: Read-only. }
+        audience: { type: [integer, "null"], description: Read-only. }
         urls: { type: [object, "null"], description: Read-only. }
     recording:
       type: object
@@ -2596,9 +2649,12 @@ components:
     room:
       type: object
       additionalProperties: false
-      required: [name, wait, conflict, members, max_publications, max_viewers, history, record, program, locked, protected, public, guests, member_proof, transcode, hls, rtsp, backup, program_audio, mix, direct, waiting_room, e2ee, warnings, created, on_air, live, publications, viewers, urls]
+      required: [name, title, poster, listed, wait, conflict, members, max_publications, max_viewers, history, record, program, locked, protected, public, guests, member_proof, transcode, hls, rtsp, backup, program_audio, mix, direct, waiting_room, e2ee, warnings, created, on_air, live, publications, viewers, audience, urls]
       properties:
         name: { $ref: "#/components/schemas/name" }
+        title: { type: string }
+        poster: { type: string }
+        listed: { type: boolean }
         wait: { type: boolean }
         conflict: { type: string, enum: [reject, replace] }
         members: { type: array, items: { type: string } }
@@ -2642,7 +2698,8 @@ components:
             backup: { type: boolean, description: Whether the backup has replaced a missing or silent publication. }
         live: { type: boolean }
         publications: { type: integer, minimum: 0 }
-        viewers: { type: integer, minimum: 0 }
+        viewers: { type: integer, minimum: 0, description: The sessions of WebRTC and RTSP viewers. }
+        audience: { type: integer, minimum: 0, description: "`viewers` plus an estimate of the HLS viewers." }
         urls:
           type: object
           additionalProperties: false
@@ -2661,6 +2718,9 @@ components:
             rtsp: { type: string, format: uri, description: Works if the room has `rtsp`. Absent without `--rtsp`. }
       example:
         name: demo
+        title: Town hall
+        poster: ""
+        listed: false
         wait: true
         conflict: reject
         members: [anna@example.org]
@@ -2689,6 +2749,7 @@ components:
         live: false
         publications: 0
         viewers: 0
+        audience: 0
         urls:
           whip: https://media.example.org/whip/demo
           whep: https://media.example.org/whep/demo
@@ -2961,7 +3022,7 @@ components:
         type:
           type: string
           description: Types may be added; ignore unknown ones.
-          enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, quality.changed, direct.changed, mode.changed, path.changed, room.changed, source.changed, destination.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
+          enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, audience.changed, quality.changed, direct.changed, mode.changed, path.changed, room.changed, source.changed, destination.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
         data:
           type: object
           description: Depends on `type`; see docs/events.md.

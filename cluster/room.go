@@ -36,7 +36,10 @@ type Room struct {
 	E2EE        bool `json:",omitempty"` // clients encrypt the media end to end
 
 	// Setting any of these fails with ErrUpgrade until every member knows version 3.
-	RTSP bool `json:",omitempty"` // the room is served by RTSP
+	RTSP   bool   `json:",omitempty"` // the room is served by RTSP
+	Title  string `json:",omitempty"` // shown to viewers
+	Poster string `json:",omitempty"` // the URL of an image
+	Listed bool   `json:",omitempty"` // the room is in the list of streams while it is public
 }
 
 // Mix describes a publication that is composed of a room's other publications.
@@ -61,7 +64,7 @@ func (r Room) hasV2Fields() bool {
 }
 
 // hasV3Fields reports whether r uses a field that command version 2 lacks.
-func (r Room) hasV3Fields() bool { return r.RTSP }
+func (r Room) hasV3Fields() bool { return r.RTSP || r.Title != "" || r.Poster != "" || r.Listed }
 
 // Revocation invalidates tokens before they expire. A token is revoked if it matches
 // every non-empty one of TokenID, Identity, Room and Before. At least one must be set.

@@ -133,6 +133,10 @@ type Config struct {
 	HLSCache             Size     `name:"hls-cache" group:"Broadcast" default:"256MiB" placeholder:"SIZE" help:"Memory for recently requested HLS playlists and segments."`
 	HLSJSURL             string   `name:"hlsjs-url" group:"Broadcast" default:"https://cdn.jsdelivr.net/npm/hls.js@1.7.5/dist/hls.min.js" off:"off" placeholder:"URL" help:"Where the player page loads hls.js from if this build does not embed it. Browsers accept only the file of the default, or hls.min.mjs of the same version. off: use only the browser's own HLS."`
 
+	BrandName  string `name:"brand-name" group:"Pages" placeholder:"TEXT" help:"Name in the header and title of the pages, of up to 40 characters. Empty: Sluice."`
+	BrandLogo  string `name:"brand-logo" group:"Pages" placeholder:"FILE" help:"Logo and icon of the pages: an SVG, PNG or JPEG image of up to 256 KiB."`
+	BrandColor string `name:"brand-color" group:"Pages" placeholder:"TEXT" help:"Color of the pages' buttons and links, such as '#0a7d74'. It is darkened or lightened until text is legible."`
+
 	RTMP               string        `name:"rtmp" group:"Protocols" default:"auto" placeholder:"[HOST]:PORT" help:"Listen address for encoders that publish by RTMP, such as :1935, and by RTMPS if the node has a certificate (docs/encoders.md). Without a host: that of --http. auto: port 1935 of a loopback --http, if that port is free. Off or empty: disabled."`
 	SRT                string        `name:"srt" group:"Protocols" placeholder:"[HOST]:PORT" help:"UDP listen address for encoders that publish by SRT, such as :8890. Without a host: that of --http. Off or empty: disabled."`
 	SRTLatency         time.Duration `name:"srt-latency" group:"Protocols" default:"120ms" placeholder:"DURATION" help:"How long SRT waits for lost packets, from 20ms to 8s. An encoder may ask for more."`

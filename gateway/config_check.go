@@ -29,7 +29,7 @@ const (
 // Check validates the configuration and returns all errors, joined. It opens no files
 // or sockets.
 func (c *Config) Check() error {
-	errs := []error{c.checkHTTP(), c.checkHTTPS(), c.checkMedia(), c.checkAddresses(), c.checkExposure(), c.checkProxies(), c.checkFrameAncestors()}
+	errs := []error{c.checkHTTP(), c.checkHTTPS(), c.checkMedia(), c.checkAddresses(), c.checkExposure(), c.checkProxies(), c.checkFrameAncestors(), c.checkBrand()}
 	if c.hasAdmin() {
 		_, _, err := splitAddress(c.Admin)
 		errs = append(errs, settingError("admin", err))

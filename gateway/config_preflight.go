@@ -56,6 +56,7 @@ func (c *Config) fileErrors() []error {
 	}
 	try(c.AuthTokenFile, func() error { _, err := loadTokens(c.AuthTokenFile); return settingError("auth-token-file", err) })
 	try(c.SRTPassphraseFile, func() error { _, err := c.srtPassphrase(); return err })
+	try(c.BrandLogo, func() error { _, err := c.loadLogo(); return err })
 	try(c.SecretKeyFile, func() error { _, err := c.secretKey(); return err })
 	try(c.AuthKeyFile, func() error { _, err := loadKeys(c.AuthKeyFile); return settingError("auth-key-file", err) })
 	try(c.ICEServersFile, func() error {

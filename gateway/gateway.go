@@ -24,6 +24,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/audience"
 	"github.com/sluicemedia/sluice/internal/room/compose"
 	"github.com/sluicemedia/sluice/internal/room/drain"
 	"github.com/sluicemedia/sluice/internal/room/mutes"
@@ -80,6 +81,7 @@ type Gateway struct {
 	transcoder    *transcode.Service
 	ingest        *ingest.Service
 	remotes       *remote.Service
+	audience      *audience.Counter
 	features      features
 	api           *api.Server
 

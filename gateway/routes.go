@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
+	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
@@ -43,6 +44,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 			WHIP: g.whip, WHEP: g.whep, RequireAuth: cfg.SessionRequireAuth, Transcoder: g.transcoder,
 		},
 		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, SRTURL: g.srtURL, RTSPURL: g.rtspURL, Transcoder: g.transcoder},
+		&control.Streams{Locate: locate, Playlists: g.access.Playlists, SFU: g.sfu, Directory: &room.Directory{Rooms: g.rooms, IsPublic: g.access.Playlists.IsPublic}},
 		&control.Sessions{Locate: locate, Registry: registry, Tokens: g.access.Sessions, Directory: directory, Table: table, SFU: g.sfu},
 		&control.Publications{Locate: locate, Rooms: g.rooms, Storage: g.access.Storage, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},
@@ -55,7 +57,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		&control.Cluster{Node: g.node, Proxy: proxy, Roster: g.record.Roster},
 		&control.Drain{Locate: locate, Drainer: g.drainer, BaseURL: g.url},
 		&control.Webhooks{Locate: locate, Outbox: g.outbox, Timeout: cmp.Or(cfg.WebhookTimeout, webhook.DefaultConfig().Timeout)},
-		&pages.Handlers{Pages: g.pages, OpenAPI: cfg.OpenAPI, Advice: directory.Advice},
+		&pages.Handlers{Pages: g.pages, OpenAPI: cfg.OpenAPI, Advice: directory.Advice, Node: g.node, IsPublic: g.access.Playlists.IsPublic},
 	} {
 		routes = append(routes, group.Routes()...)
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/room/roomlog"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
-	"github.com/sluicemedia/sluice/web"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
 )
@@ -39,7 +38,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	if g.secrets, err = openSecrets(ctx, cfg, g.log); err != nil {
 		return err
 	}
-	if g.pages, err = web.New(web.Config{FrameAncestors: cfg.FrameAncestors, HLSJSURL: cfg.HLSJSURL}); err != nil {
+	if g.pages, err = cfg.newPages(); err != nil {
 		return err
 	}
 	acme := cfg.acme()

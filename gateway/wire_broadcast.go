@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"net/netip"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
@@ -62,6 +63,7 @@ func openHLS(g *Gateway) (feature, error) {
 		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Log: g.log,
 	})
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url}
+	handlers.OnViewer = func(room string, client netip.Addr) { g.audience.AddAddress(room, client) } // openReports runs later
 	apply := func(c cluster.Change) {
 		// A cached keyframe would show new viewers, of HLS or WHEP, what came before the room opened.
 		if isPublic := g.access.Playlists.IsPublic; c.Room != nil && isPublic(*c.Room) {

@@ -20,7 +20,11 @@ type RoomInfo struct {
 	Publications []PublicationInfo
 	Viewers      int
 	Beyond       int // viewers on the nodes that follow the room
+	HLSViewers   int // see Rooms.SetHLSViewers
 }
+
+// Audience returns the number of viewers of all protocols and nodes.
+func (i RoomInfo) Audience() int { return i.Viewers + i.Beyond + i.HLSViewers }
 
 // PublicationInfo is a snapshot of a publication.
 type PublicationInfo struct {
@@ -122,7 +126,7 @@ func (rs *Rooms) Stats() Stats {
 func (r *room) info() RoomInfo {
 	info := RoomInfo{
 		Name: r.name, Settings: r.settings, Created: r.created, Explicit: r.explicit,
-		Program: r.program, ProgramAudio: r.programAudio, OnBackup: r.failover.active, Viewers: r.subscriptions.len(),
+		Program: r.program, ProgramAudio: r.programAudio, OnBackup: r.failover.active, Viewers: r.subscriptions.len(), HLSViewers: r.hlsViewers,
 	}
 	for _, a := range r.remoteViewers {
 		for _, n := range a {

@@ -33,7 +33,8 @@ type room struct {
 	localViewers  viewerCounts
 	followers     map[*Follower]struct{}
 	remoteViewers map[string]viewerCounts // by node; see recount
-	timer         *time.Timer             // calls tick at the next deadline; created on first use
+	hlsViewers    int
+	timer         *time.Timer // calls tick at the next deadline; created on first use
 	deadlines     deadlines
 	levelCounts   [numLevels]int     // subscriptions by allocation level; the levelFull entry is unused
 	budgets       map[string]*budget // by SubscriptionConfig.Budget; created on first use

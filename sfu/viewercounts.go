@@ -52,12 +52,25 @@ func (r *room) recount(node string) {
 }
 
 // Viewers returns the number of viewers of the subscription's publication, including
-// this one. It returns 0 after the subscription has ended.
+// this one and, for the program, those of HLS. It returns 0 after the subscription has ended.
 func (s *Subscription) Viewers() int {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
 	if s.ended {
 		return 0
 	}
-	return s.room.viewers(s.target())
+	n := s.room.viewers(s.target())
+	if s.target() == s.room.program {
+		n += s.room.hlsViewers
+	}
+	return n
+}
+
+// SetHLSViewers sets how many watch a room's program by HLS. They appear in counts, but not in
+// limits or demand. It does nothing if the room does not exist.
+func (rs *Rooms) SetHLSViewers(roomName string, n int) {
+	if r, err := rs.lockRoom(roomName); err == nil {
+		r.hlsViewers = n
+		r.mu.Unlock()
+	}
 }

@@ -35,12 +35,16 @@ func embedHeader(cfg Config, script string) http.Header {
 // Content-Security-Policy directives. The policy allows no inline or third-party script or style,
 // except for the source expression script, which may be empty.
 func policyHeader(cfg Config, script, capture string, directives ...string) http.Header {
+	images := "img-src 'self' data:"
+	if cfg.Posters {
+		images += " https: http:"
+	}
 	policy := []string{
 		"default-src 'none'",
 		strings.TrimSpace("script-src 'self' " + script),
 		"style-src 'self'",
 		"connect-src " + strings.Join(append([]string{"'self'"}, cfg.ConnectOrigins...), " "),
-		"img-src 'self' data:",
+		images,
 		"media-src 'self' blob: mediastream:",
 		"base-uri 'none'",
 		"form-action 'none'",
@@ -69,10 +73,10 @@ type pageHandler struct {
 func (p *pageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), p.header) // the values are shared and never changed
 	if r.URL.Path != "/" && strings.HasSuffix(r.URL.Path, "/") {
-		serve(w, r, p.slashed)
+		serve(w, r, previewed(r, p.slashed))
 		return
 	}
-	serve(w, r, p.file)
+	serve(w, r, previewed(r, p.file))
 }
 
 // assetHandler serves the embedded files, except the HTML pages.
@@ -104,7 +108,7 @@ func (a *assetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	if path.Ext(name) == ".svg" {
 		// Sandbox the image in case it is opened as a document.
-		h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
+		h.Set("Content-Security-Policy", "default-src 'none'; img-src data:; style-src 'unsafe-inline'; sandbox")
 	}
 	if strings.HasSuffix(name, "worker.js") {
 		// A worker does not inherit its page's policy.

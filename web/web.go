@@ -8,9 +8,9 @@
 // client holds the player, the publisher and the room logic, and imports nothing from
 // outside itself. No page imports from another.
 //
-// A page is identical for every room; its script reads the room from the URL. New makes
-// three changes: it inserts the ffmpeg command into the index and the source of hls.js
-// into the player, and it adds a version to the asset paths, so that browsers can cache
+// Apart from its link preview, a page is identical for every room; its script reads the room
+// from the URL. New inserts the operator's brand, the ffmpeg commands and the source of
+// hls.js, and it adds a version to the asset paths, so that browsers can cache
 // assets indefinitely without mixing the scripts of two releases.
 //
 // The package starts no goroutines, and everything is immutable after New.
@@ -37,7 +37,7 @@ import (
 //go:embed assets third_party
 var assets embed.FS
 
-// Config configures the pages' security headers. The zero value is the strictest.
+// Config configures the pages and their security headers. The zero value is the strictest.
 type Config struct {
 	// FrameAncestors are the origins that may show the pages in a frame, such as
 	// "https://example.org" or "'self'". Empty forbids framing. Pages.Embed ignores it.
@@ -48,6 +48,9 @@ type Config struct {
 	// HLSJSURL is where the player loads the pinned hls.js from unless [EmbedsHLSJS]. With
 	// "" or "off", it then uses only the browser's own HLS.
 	HLSJSURL string
+	// Posters lets the index and the player load images from any origin.
+	Posters bool
+	Brand   Brand
 }
 
 // EmbedsHLSJS reports whether this build contains hls.js.
@@ -81,7 +84,7 @@ type Pages struct {
 }
 
 // New prepares the pages. It returns an error if an origin or URL in cfg does not fit into
-// a Content-Security-Policy, or if an embedded file cannot be read.
+// a Content-Security-Policy, if the brand is invalid, or if an embedded file cannot be read.
 func New(cfg Config) (*Pages, error) { return newPages(cfg, EmbedsHLSJS()) }
 
 func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
@@ -97,15 +100,19 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 	if embedsHLSJS {
 		script = ""
 	}
-	files, version, err := readAssets()
+	edits, err := cfg.Brand.edits()
+	if err != nil {
+		return nil, fmt.Errorf("web: Brand: %w", err)
+	}
+	files, version, err := readAssets(edits)
 	if err != nil {
 		return nil, err
 	}
-	header := pageHeader(cfg, "")
+	header := pageHeader(Config{FrameAncestors: cfg.FrameAncestors, ConnectOrigins: cfg.ConnectOrigins}, "")
 	meta := hlsjs.Meta(hlsjs.Source(embedsHLSJS, cfg.HLSJSURL))
-	// The source is inserted last, because its URL may contain "assets/".
+	// The name and the source are inserted last, because they may contain "assets/".
 	finish := func(page []byte) []byte {
-		return bytes.Replace(versioned(page, version), []byte(`<meta name="hlsjs">`), []byte(meta), 1)
+		return bytes.Replace(cfg.Brand.withName(versioned(page, version)), []byte(`<meta name="hlsjs">`), []byte(meta), 1)
 	}
 	pageOf := func(name string, edit func([]byte) []byte) *pageHandler {
 		source := files[name].plain
@@ -116,10 +123,12 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		}
 	}
 	page := func(name string) *pageHandler { return pageOf(name, withFFmpegCommand) }
+	index := page("index/index.html")
+	index.header = pageHeader(cfg, "")
 	play := page("play/play.html")
 	play.header = pageHeader(cfg, script)
 	return &Pages{
-		Index:      page("index/index.html"),
+		Index:      index,
 		Play:       play,
 		Embed:      &pageHandler{header: embedHeader(cfg, script), file: play.file, slashed: play.slashed},
 		Publish:    page("publish/publish.html"),
@@ -177,7 +186,7 @@ var contentTypes = map[string]string{
 
 // readAssets returns the embedded files by their path below /assets/, and a version that is a
 // hash of all of them, so that modules of different releases are never combined.
-func readAssets() (map[string]file, string, error) {
+func readAssets(edits map[string]func([]byte) []byte) (map[string]file, string, error) {
 	files := make(map[string]file)
 	all := sha256.New()
 	err := fs.WalkDir(assets, ".", func(p string, entry fs.DirEntry, err error) error {
@@ -190,6 +199,9 @@ func readAssets() (map[string]file, string, error) {
 		}
 		f := newFile(name, func() []byte {
 			content, _ := assets.ReadFile(p) // an embedded file that exists can be read
+			if edit := edits[name]; edit != nil {
+				return edit(content)
+			}
 			return content
 		})
 		if f.contentType == "" {

@@ -173,6 +173,22 @@ func (rs *Reports) IsOpen(protocol, room, player string) bool {
 	return rs.standalone[standaloneKey{protocol, room, player}] != nil
 }
 
+// HLSPlayers returns the number of running HLS sessions by room.
+func (rs *Reports) HLSPlayers() map[string]int {
+	if rs == nil {
+		return nil
+	}
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	players, now := map[string]int{}, time.Now()
+	for key, s := range rs.standalone {
+		if key.protocol == schema.HLS && !s.ended && now.Sub(s.seen) < PlayerTimeout {
+			players[key.room]++
+		}
+	}
+	return players
+}
+
 var errTooManyStandalone = problem.Newf("too-many-sessions", "This node takes the reports of no more HLS and direct players of this room. Playback is not affected.")
 
 // checkLimits returns an error if there is no room for another standalone session. The

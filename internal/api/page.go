@@ -28,7 +28,7 @@ var pageTemplate = template.Must(template.New("page").Parse(`<!doctype html>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="robots" content="noindex">
-<title>{{.Title}} · Sluice</title>
+<title>{{.Title}}</title>
 <link rel="icon" href="{{.Root}}assets/icon.svg">
 <style>` + pageStyle + `</style>
 <main>

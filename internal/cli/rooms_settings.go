@@ -11,6 +11,10 @@ import (
 // roomSettings holds the flags of `sluice rooms create` and `update`, which are the
 // writable fields of a room. A flag that is not given is nil, and is not sent.
 type roomSettings struct {
+	Title  *string `json:"title,omitzero" placeholder:"TEXT" env:"-" help:"Title that viewers see, of up to 128 bytes."`
+	Poster *string `json:"poster,omitzero" placeholder:"URL" env:"-" help:"Image for the player, the start page and link previews."`
+	Listed *bool   `json:"listed,omitzero" negatable:"" env:"-" help:"Show the room on the start page while it is public."`
+
 	PasswordFile    *string  `json:"-" placeholder:"FILE" env:"-" help:"File with the password that guests join with, on one line. With -, it is read from stdin, without echo on a terminal."`
 	Public          *bool    `json:"public,omitzero" negatable:"" env:"-" help:"Allow playing without a token."`
 	Locked          *bool    `json:"locked,omitzero" negatable:"" env:"-" help:"Admit only moderators. Current participants stay."`

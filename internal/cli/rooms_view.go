@@ -19,7 +19,9 @@ type roomView struct {
 	MaxViewers                            int    `json:"max_viewers"`
 	MemberProof                           string `json:"member_proof"`
 	Transcode, Backup, Direct             string
-	HLS, RTSP, E2EE                       bool
+	Title, Poster                         string
+	Audience                              int // 0 from an older node
+	HLS, RTSP, E2EE, Listed               bool
 	WaitingRoom                           bool   `json:"waiting_room"`
 	ProgramAudio                          string `json:"program_audio"`
 	OnAir                                 struct {
@@ -48,20 +50,24 @@ func (r roomView) cells() []string {
 		}
 	}
 	slices.Sort(access)
-	return []string{r.Name, yesNo(r.Live), strconv.Itoa(r.Publications), strconv.Itoa(r.Viewers), strings.Join(access, ","), r.Record, timestamp(r.Created)}
+	return []string{r.Name, yesNo(r.Live), strconv.Itoa(r.Publications), strconv.Itoa(max(r.Viewers, r.Audience)), strings.Join(access, ","), r.Record, timestamp(r.Created)}
 }
 
 // fields lists the room's state, its settings by the names of their flags, and its URLs.
 func (r roomView) fields() [][]string {
 	rows := [][]string{
 		{"name", r.Name},
+		{"title", r.Title},
+		{"poster", r.Poster},
 		{"created", timestamp(r.Created)},
 		{"live", yesNo(r.Live)},
 		{"on-air", r.onAirText()},
 		{"publications", strconv.Itoa(r.Publications)},
 		{"viewers", strconv.Itoa(r.Viewers)},
+		{"audience", strconv.Itoa(max(r.Viewers, r.Audience))},
 		{"password", yesNo(r.Protected)},
 		{"public", yesNo(r.Public)},
+		{"listed", yesNo(r.Listed)},
 		{"locked", yesNo(r.Locked)},
 		{"waiting-room", yesNo(r.WaitingRoom)},
 		{"guests", strings.Join(r.Guests, ",")},

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -57,6 +58,10 @@ type Change struct {
 	Direct      jsonbody.Field[string] `json:"direct" want:"\"off\" or \"auto\""`
 	WaitingRoom jsonbody.Field[bool]   `json:"waiting_room"`
 	E2EE        jsonbody.Field[bool]   `json:"e2ee"`
+
+	Title  jsonbody.Field[string] `json:"title"`
+	Poster jsonbody.Field[string] `json:"poster"`
+	Listed jsonbody.Field[bool]   `json:"listed"`
 }
 
 // IsModeration reports whether the change sets nothing but the lock, the waiting room and
@@ -64,7 +69,7 @@ type Change struct {
 func (c Change) IsModeration() bool {
 	administration := c.Name.Set || c.Wait.Set || c.Conflict.Set || c.MaxPublications.Set || c.MaxViewers.Set || c.History.Set ||
 		c.Password.Set || c.Members.Set || c.Record.Set || c.Public.Set || c.Guests.Set || c.MemberProof.Set || c.Transcode.Set || c.HLS.Set ||
-		c.RTSP.Set || c.Direct.Set || c.E2EE.Set
+		c.RTSP.Set || c.Direct.Set || c.E2EE.Set || c.Title.Set || c.Poster.Set || c.Listed.Set
 	return (c.Locked.Set || c.WaitingRoom.Set || c.Program.Set || c.Backup.Set || c.ProgramAudio.Set || c.Mix.Set) && !administration
 }
 
@@ -108,7 +113,7 @@ func (c Change) validate() error {
 	case slices.ContainsFunc(c.Members.Value, func(m string) bool { return !access.ValidIdentity(m) }):
 		return problem.InvalidField("members must be identities of 1 to %d bytes, without control characters and without spaces around them.", access.MaxIdentity)
 	}
-	return c.Mix.Value.validate()
+	return cmp.Or(access.CheckDisplayed("title", c.Title.Value), checkPoster(c.Poster.Value), c.Mix.Value.validate())
 }
 
 // edit is a validated Change. It can be applied repeatedly without hashing the
@@ -145,6 +150,9 @@ func (e edit) apply(r cluster.Room) cluster.Room {
 	c.ProgramAudio.Apply(&r.ProgramAudio)
 	c.WaitingRoom.Apply(&r.WaitingRoom)
 	c.E2EE.Apply(&r.E2EE)
+	c.Title.Apply(&r.Title)
+	c.Poster.Apply(&r.Poster)
+	c.Listed.Apply(&r.Listed)
 	if c.Direct.Set {
 		r.Direct = c.Direct.Value == DirectAuto
 	}

@@ -54,6 +54,7 @@ type syncedRoom struct {
 	warnings []string  // already logged
 	wait     bool      // the setting, or an on-demand source
 	adopted  bool      // the SFU had it as an implicit room before
+	listed   bool
 }
 
 func newReconciler(cfg Config) *reconciler {
@@ -168,6 +169,19 @@ func (r *reconciler) find(name string) (cluster.Room, error) {
 	return implicit(info), nil
 }
 
+// listedNames returns the rooms with the setting Listed, without decoding the whole registry.
+func (r *reconciler) listedNames() map[string]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	names := map[string]bool{}
+	for name, room := range r.synced {
+		if room.listed {
+			names[name] = true
+		}
+	}
+	return names
+}
+
 // hasPendingEnd reports whether a room was deleted or its call ended, and sync has not run since.
 func (r *reconciler) hasPendingEnd(name string) bool {
 	_, pending := r.pendingEnds.Load(name)
@@ -238,7 +252,7 @@ func (r *reconciler) syncLocked(name string) (cluster.Room, error) {
 			r.log.Warn("room settings need attention", "room", name, "warning", warning)
 		}
 	}
-	r.synced[name] = syncedRoom{want.Created, want.Revision, ended, warnings, wait, have.adopted}
+	r.synced[name] = syncedRoom{want.Created, want.Revision, ended, warnings, wait, have.adopted, want.Listed}
 	if callEnded || implicitEnded { // the next log gets the settings as soon as this one has closed
 		r.ended.Store(name, ended)
 		r.changed.Add(settingsOnly + name)

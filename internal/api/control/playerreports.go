@@ -20,23 +20,26 @@ type PlayerReports struct {
 	Node    *node.Node
 	Hub     *events.Hub
 	Reports *analytics.Reports
+	OnHLS   func() // called after each report of an HLS player
 }
 
 // Routes returns the routes of the reports.
 func (h *PlayerReports) Routes() []api.Route {
 	return []api.Route{
-		{Method: "POST", Path: "/v1/rooms/:room/hls/stats", Auth: h.authorizeHLS, Place: h.placeHLS, Origin: api.AnyOrigin, Handler: h.hls, Accepts: api.JSON, Consistency: api.Local},
+		{Method: "POST", Path: "/v1/rooms/:room/hls/stats", Auth: playlistViewer(h.Node), Place: h.placeHLS, Origin: api.AnyOrigin, Handler: h.hls, Accepts: api.JSON, Consistency: api.Local},
 		{Method: "POST", Path: "/v1/rooms/:room/direct/stats", Location: h.Locate.RoomOwner, Auth: participant, Origin: api.AnyOrigin, Handler: h.direct, Accepts: api.JSON, Consistency: api.Local},
 	}
 }
 
-// authorizeHLS admits the callers that get the room's playlists.
-func (h *PlayerReports) authorizeHLS(a *access.Authority, r *api.Request) (err error) {
-	if !h.Node.Started() {
-		return problem.New("starting")
+// playlistViewer admits the callers that get the room's playlists.
+func playlistViewer(n *node.Node) api.Auth {
+	return func(a *access.Authority, r *api.Request) (err error) {
+		if !n.Started() {
+			return problem.New("starting")
+		}
+		r.Caller, r.Signed, err = a.Playlists.Authorize(r.Context(), r.Credentials, r.URL.Query().Get("key"), r.Room())
+		return err
 	}
-	r.Caller, r.Signed, err = a.Playlists.Authorize(r.Context(), r.Credentials, r.URL.Query().Get("key"), r.Room())
-	return err
 }
 
 // placeHLS sends all reports of a player to one node, wherever a load balancer delivers them.
@@ -67,6 +70,7 @@ func (h *PlayerReports) hls(w http.ResponseWriter, r *api.Request) error {
 	if subnet := r.Subnet(); !subnet.IsLoopback() {
 		client = subnet.String()
 	}
+	defer h.OnHLS()
 	return h.add(w, r, schema.HLS, client, report)
 }
 

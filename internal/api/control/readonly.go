@@ -28,11 +28,12 @@ type roomReadOnly struct {
 	Live         jsonbody.Field[bool]              `json:"live"`
 	Publications jsonbody.Field[int]               `json:"publications"`
 	Viewers      jsonbody.Field[int]               `json:"viewers"`
+	Audience     jsonbody.Field[int]               `json:"audience"`
 	URLs         jsonbody.Field[map[string]string] `json:"urls" want:"an object of URLs"`
 }
 
 func (c roomReadOnly) hasReadOnly() bool {
-	return c.Protected.Set || c.Warnings.Set || c.Created.Set || c.OnAir.Set || c.Live.Set || c.Publications.Set || c.Viewers.Set || c.URLs.Set
+	return c.Protected.Set || c.Warnings.Set || c.Created.Set || c.OnAir.Set || c.Live.Set || c.Publications.Set || c.Viewers.Set || c.Audience.Set || c.URLs.Set
 }
 
 // checkNew refuses read-only fields that a new room would not have. A copy
@@ -78,6 +79,8 @@ func (c roomRequest) checkReadOnly(current roomView, base string) error {
 		return readOnly("warnings")
 	case c.OnAir.Set && !isCopy && !reflect.DeepEqual(c.OnAir.Value, current.OnAir):
 		return readOnly("on_air")
+	case !isCopy && differs(c.Audience, current.Audience):
+		return readOnly("audience")
 	case mayBeOutdated:
 	case differs(c.Live, current.Live):
 		return readOnly("live")

@@ -13,6 +13,9 @@ import (
 
 type roomView struct {
 	Name            string       `json:"name"`
+	Title           string       `json:"title"`
+	Poster          string       `json:"poster"`
+	Listed          bool         `json:"listed"`
 	Wait            bool         `json:"wait"`
 	Conflict        string       `json:"conflict"`
 	Members         []string     `json:"members"`
@@ -39,6 +42,7 @@ type roomView struct {
 	Live         bool       `json:"live"`
 	Publications int        `json:"publications"`
 	Viewers      int        `json:"viewers"`
+	Audience     int        `json:"audience"`
 	URLs         roomURLs   `json:"urls"`
 }
 
@@ -97,6 +101,9 @@ type mixView struct {
 func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 	v := roomView{
 		Name:            r.Name,
+		Title:           r.Title,
+		Poster:          r.Poster,
+		Listed:          r.Listed,
 		Wait:            r.Wait,
 		Conflict:        room.ConflictReject,
 		Members:         append([]string{}, r.Members...),
@@ -122,6 +129,7 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		Live:            info.Live,
 		Publications:    len(info.Publications),
 		Viewers:         info.Viewers + info.Beyond,
+		Audience:        info.Audience(),
 		URLs: roomURLs{
 			WHIP:    h.BaseURL + "/whip/" + r.Name,
 			WHEP:    h.BaseURL + "/whep/" + r.Name,

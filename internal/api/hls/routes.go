@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -34,6 +35,8 @@ type Handlers struct {
 	Playlists *access.Playlists
 	Service   *hls.Service
 	BaseURL   string
+	// OnViewer is called for each media playlist that a client gets.
+	OnViewer func(room string, client netip.Addr)
 
 	sent atomic.Uint64 // bytes
 }
@@ -143,6 +146,9 @@ func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.
 		header.Set("Cache-Control", httpx.NoStore)
 		w.WriteHeader(http.StatusFound)
 		return nil
+	}
+	if generation != "" {
+		h.OnViewer(room.Name, r.Subnet())
 	}
 	cacheControl := cachePlaylist
 	if !public {

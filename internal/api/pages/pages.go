@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
@@ -15,9 +17,11 @@ import (
 
 // Handlers serves the routes of this package.
 type Handlers struct {
-	Pages   *web.Pages
-	OpenAPI []byte // nil for none
-	Advice  func(session.Cause) (session.Advice, bool)
+	Pages    *web.Pages
+	OpenAPI  []byte // nil for none
+	Advice   func(session.Cause) (session.Advice, bool)
+	Node     *node.Node
+	IsPublic func(cluster.Room) bool
 }
 
 // Routes returns the routes, all of which are public.
@@ -33,11 +37,11 @@ func (h *Handlers) Routes() []api.Route {
 		get("/play", index),
 		get("/publish", index),
 		get("/meet", index),
-		get("/play/:room", page(h.Pages.Play)),
-		get("/embed/:room", page(h.Pages.Embed)),
+		get("/play/:room", h.withPreview(page(h.Pages.Play))),
+		get("/embed/:room", h.withPreview(page(h.Pages.Embed))),
 		get("/publish/:room", page(h.Pages.Publish)),
 		get("/admin", page(h.Pages.Admin)),
-		get("/meet/:room", page(h.Pages.Meet)),
+		get("/meet/:room", h.withPreview(page(h.Pages.Meet))),
 		get("/call", page(h.Pages.Call)),
 		get("/recordings/:room", page(h.Pages.Recordings)),
 		get("/client/v1/sluice.js", file(h.Pages.Client)),
@@ -54,6 +58,17 @@ func (h *Handlers) openAPI(w http.ResponseWriter, _ *api.Request) error {
 	w.Header().Set("Content-Type", "application/yaml")
 	_, _ = w.Write(h.OpenAPI) // fails only if the client has disconnected
 	return nil
+}
+
+// withPreview gives the page of a public room its title and poster. The page of a private room
+// equals that of a room that does not exist, whatever the request's credentials.
+func (h *Handlers) withPreview(next api.Handler) api.Handler {
+	return func(w http.ResponseWriter, r *api.Request) error {
+		if room, ok := h.Node.Registry.Room(r.Room()); ok && h.Node.Started() && h.IsPublic(room) {
+			r.Request = web.WithPreview(r.Request, room.Title, room.Poster)
+		}
+		return next(w, r)
+	}
 }
 
 // page is like file, and restores the path's trailing slash, on which a page's relative

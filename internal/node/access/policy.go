@@ -51,6 +51,9 @@ func (a *Authority) Warnings(room cluster.Room) []string {
 	if room.PasswordHash != "" && !room.Public && p.IsPublic(room) {
 		warnings = append(warnings, "The room matches --public-rooms, so viewers do not need its password.")
 	}
+	if room.Listed && !p.IsPublic(room) && !a.isOpen(room) {
+		warnings = append(warnings, "listed has no effect: only public rooms are listed.")
+	}
 	if !authentication && room.PasswordHash == "" && len(GuestGrants(room)) < len(RoomGrants()) {
 		warnings = append(warnings, "guests has no effect: without authentication, a room that has no password is open to every caller.")
 	}

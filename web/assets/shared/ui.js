@@ -76,6 +76,11 @@ export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
+/** Sets the page's title, followed by the operator's name. @param {string} text */
+export function setTitle(text) {
+  document.title = `${text} · ${document.querySelector('meta[property="og:site_name"]')?.getAttribute('content') ?? 'Sluice'}`;
+}
+
 /**
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag @param {string} [className] @param {string} [text]

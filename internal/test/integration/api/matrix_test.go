@@ -39,6 +39,8 @@ var accessMatrix = map[string]string{
 	"GET /hls/:room/index.m3u8":        forViewers + " public",
 	"GET /hls/:room/:generation/:file": everyCaller, // media; TestHLSAccess covers playlists
 	"POST /v1/rooms/:room/hls/stats":   forViewers + " public",
+	"GET /v1/streams":                  everyCaller,
+	"GET /v1/rooms/:room/info":         forViewers + " public",
 	"GET /v1/rooms/:room/hls":          forViewers + " public",
 
 	"GET /s/:session":                   urlHolders,

@@ -1,0 +1,229 @@
+// Package audience counts the HLS viewers of rooms, who have no session, and tells the
+// listeners of a room how many watch it by any protocol.
+//
+// There are two lower bounds, of which the larger counts. One is the number of players that
+// send reports. Each reports to one node, so the nodes' numbers add up. The other is the
+// number of addresses that reload playlists. A load balancer may show an address to every
+// node, so only the highest of those numbers counts.
+package audience
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	pathAudience = "/node/audience" // replaces a node's counts
+
+	audienceChanged events.Type = "audience.changed"
+
+	interval     = 2 * time.Second
+	peerLife     = 3 * interval
+	addressLife  = 15 * time.Second // exceeds the longest target duration
+	maxAddresses = 50_000           // on a node; a room gets no more than remain free
+)
+
+// Config configures a Counter.
+type Config struct {
+	Node *node.Node
+	RPC  *noderpc.RPC
+	SFU  *sfu.Rooms
+	Hub  *events.Hub
+	// Players returns, by room, the number of HLS players that report to this node.
+	Players func() map[string]int
+	Log     *slog.Logger
+}
+
+// count is what a node knows of a room's HLS viewers.
+type count struct{ Players, Addresses int }
+
+// nodeCounts is a wire format.
+type nodeCounts struct {
+	Node     string
+	Rooms    map[string]count
+	received time.Time
+}
+
+// Counter keeps sfu.RoomInfo.HLSViewers up to date on every node. It is safe for concurrent use.
+type Counter struct {
+	cfg  Config
+	wake chan struct{}
+
+	// Only Run uses these.
+	totals    map[string]count
+	announced map[string]bool // the rooms with listeners, and whether they have got a figure
+
+	mu           sync.Mutex // guards the fields below
+	addresses    map[string]map[netip.Addr]time.Time
+	addressCount int
+	peers        map[string]nodeCounts
+	observed     map[string]struct{} // rooms that have had listeners since the last count
+}
+
+// New returns a Counter and registers its RPC handler. The caller runs it.
+func New(cfg Config) *Counter {
+	c := &Counter{
+		cfg: cfg, wake: make(chan struct{}, 1), announced: map[string]bool{},
+		addresses: map[string]map[netip.Addr]time.Time{}, peers: map[string]nodeCounts{}, observed: map[string]struct{}{},
+	}
+	noderpc.Handle(cfg.RPC, pathAudience, c.receive)
+	cfg.Hub.Observe(c.observe)
+	return c
+}
+
+// Wake makes an idle Counter count again. Call it when Config.Players may have grown.
+func (c *Counter) Wake() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// AddAddress counts a client that has loaded a media playlist of a room.
+func (c *Counter) AddAddress(room string, address netip.Addr) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, known := c.addresses[room][address]; !known {
+		if len(c.addresses[room]) >= maxAddresses-c.addressCount {
+			return
+		}
+		if c.addresses[room] == nil {
+			c.addresses[room] = map[netip.Addr]time.Time{}
+		}
+		c.addressCount++
+		c.Wake()
+	}
+	c.addresses[room][address] = time.Now()
+}
+
+func (c *Counter) observe(room string) {
+	if c.cfg.Hub.HasTransientListeners(room) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.observed[room] = struct{}{}
+		c.Wake()
+	}
+}
+
+func (c *Counter) receive(_ context.Context, counts nodeCounts) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	counts.received = time.Now()
+	c.peers[counts.Node] = counts
+	c.Wake()
+	return nil
+}
+
+// Run counts until ctx is done. It sets no timer while there are neither HLS viewers nor listeners.
+func (c *Counter) Run(ctx context.Context) {
+	var calls sync.WaitGroup // each ends within an interval
+	defer calls.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.wake:
+		}
+		local := c.countLocal()
+		if len(local) > 0 {
+			for _, peer := range c.cfg.Node.Peers() {
+				calls.Go(func() { c.send(ctx, peer.Node, local) })
+			}
+		}
+		c.updateTotals(local)
+		c.announce()
+		if len(c.totals)+len(c.announced) > 0 {
+			c.Wake()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+		}
+	}
+}
+
+func (c *Counter) send(ctx context.Context, peer string, local map[string]count) {
+	if err := c.cfg.RPC.CallWithin(ctx, interval, peer, pathAudience, nodeCounts{Node: c.cfg.Node.ID, Rooms: local}); err != nil {
+		c.cfg.Log.Debug("a node did not get the numbers of HLS viewers", "node", peer, "err", err)
+	}
+}
+
+// countLocal returns this node's counts, and forgets the addresses that have stopped.
+func (c *Counter) countLocal() map[string]count {
+	local := map[string]count{}
+	for room, players := range c.cfg.Players() {
+		local[room] = count{Players: players}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	oldest := time.Now().Add(-addressLife)
+	c.addressCount = 0
+	for room, seen := range c.addresses {
+		maps.DeleteFunc(seen, func(_ netip.Addr, last time.Time) bool { return last.Before(oldest) })
+		if len(seen) == 0 {
+			delete(c.addresses, room)
+			continue
+		}
+		c.addressCount += len(seen)
+		local[room] = count{local[room].Players, len(seen)}
+	}
+	return local
+}
+
+// updateTotals combines the counts of all nodes, and gives the results to the SFU.
+func (c *Counter) updateTotals(local map[string]count) {
+	totals := maps.Clone(local)
+	c.mu.Lock()
+	maps.DeleteFunc(c.peers, func(_ string, p nodeCounts) bool { return time.Since(p.received) > peerLife })
+	for _, peer := range c.peers {
+		for room, n := range peer.Rooms {
+			totals[room] = count{totals[room].Players + n.Players, max(totals[room].Addresses, n.Addresses)}
+		}
+	}
+	c.mu.Unlock()
+	for room := range c.totals {
+		if _, watched := totals[room]; !watched {
+			c.cfg.SFU.SetHLSViewers(room, 0)
+		}
+	}
+	for room, n := range totals {
+		c.cfg.SFU.SetHLSViewers(room, max(n.Players, n.Addresses))
+	}
+	c.totals = totals
+}
+
+// announce notifies the listeners of each room that has had an audience. The hub drops repetitions.
+func (c *Counter) announce() {
+	c.mu.Lock()
+	for room := range c.observed {
+		if !c.announced[room] {
+			c.announced[room] = false
+		}
+	}
+	clear(c.observed)
+	c.mu.Unlock()
+	for room, sent := range c.announced {
+		n := 0 // without listeners, this clears the figure that the hub keeps
+		if c.cfg.Hub.HasTransientListeners(room) {
+			info, _ := c.cfg.SFU.Info(room) // a room without media has no audience
+			n = info.Audience()
+			c.announced[room] = sent || n > 0
+		} else {
+			delete(c.announced, room)
+		}
+		if sent || n > 0 {
+			notice := events.Notice{Type: audienceChanged, Data: map[string]int{"audience": n}, Field: "audience", Value: n}
+			_ = c.cfg.Hub.Notify(room, notice) // numbers always encode
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package room
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	maxPoster = 1024 // bytes
+
+	// listingLife is how long a result of Listed is reused, so that anonymous callers
+	// cannot multiply the calls between nodes.
+	listingLife = time.Second
+)
+
+// Listing is what viewers may know about a room.
+type Listing struct {
+	Name     string `json:"name"`
+	Title    string `json:"title"`
+	Poster   string `json:"poster"`
+	Live     bool   `json:"live"`
+	Audience int    `json:"audience"`
+}
+
+// ListingOf combines a room's settings with its state in the SFU.
+func ListingOf(r cluster.Room, info sfu.RoomInfo) Listing {
+	return Listing{Name: r.Name, Title: r.Title, Poster: r.Poster, Live: info.Live, Audience: info.Audience()}
+}
+
+// Directory lists the rooms that are both listed and public. It is safe for concurrent use.
+type Directory struct {
+	Rooms    *Service
+	IsPublic func(cluster.Room) bool
+
+	mu      chanlock.Mutex // guards the fields below; held while other nodes are asked
+	cached  []Listing
+	expires time.Time
+}
+
+// Listed returns the rooms in no order, as they were up to listingLife ago.
+func (d *Directory) Listed(ctx context.Context) []Listing {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !time.Now().Before(d.expires) {
+		d.cached = d.load(context.WithoutCancel(ctx)) // other callers share the result
+		d.expires = time.Now().Add(listingLife)
+	}
+	return append([]Listing{}, d.cached...)
+}
+
+func (d *Directory) load(ctx context.Context) (list []Listing) {
+	names := d.Rooms.reconciler.listedNames()
+	if len(names) == 0 {
+		return nil
+	}
+	infos, _ := d.Rooms.List(ctx, noderpc.Span{}, "", func(name string) bool { return names[name] }) // an unreachable room is off air
+	for _, info := range infos {
+		if r := d.Rooms.SettingsOf(info); r.Listed && d.IsPublic(r) {
+			list = append(list, ListingOf(r, info))
+		}
+	}
+	return list
+}
+
+// checkPoster checks only the form of the URL. Browsers fetch it; the node never does.
+func checkPoster(poster string) error {
+	u, err := url.Parse(poster)
+	if poster != "" && (err != nil || len(poster) > maxPoster || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil) {
+		return problem.InvalidField("poster must be the http or https URL of an image, with at most %d bytes and no user name.", maxPoster)
+	}
+	return nil
+}
