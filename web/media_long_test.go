@@ -229,8 +229,8 @@ func TestIndexListsRooms(t *testing.T) {
 		}
 	}
 	f.requireToken("secret")
-	p.until(`!document.querySelector('#token-form').hidden`)
-	p.run(chromedp.SendKeys(chromedp.ID("token"), "secret\r"))
+	p.until(`document.querySelector('#on-air').hidden && document.querySelector('#tools').hidden`)
+	p = openTab(t, browser, f.url+"/#token=secret")
 	p.until(`document.querySelectorAll('.room-row').length === 2`)
 	p.run(chromedp.SendKeys(chromedp.ID("name"), "my-room"))
 	if url := eval[string](p, "document.querySelector('#obs-url').textContent"); url != f.url+"/whip/my-room" {

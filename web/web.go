@@ -220,10 +220,13 @@ func versioned(page []byte, version string) []byte {
 	return bytes.ReplaceAll(page, []byte(`assets/`), []byte("assets/"+version+"/"))
 }
 
-// withFFmpegCommand fills in the command of the index page. Its script replaces WHIP_URL.
+// withFFmpegCommand fills in the commands of the index and admin pages. Their scripts add the URLs.
 func withFFmpegCommand(page []byte) []byte {
 	command := strings.Join(ffmpegcmd.Publish("input.mp4", `"YOUR_TOKEN"`, `"WHIP_URL"`), " \\\n  ")
-	return bytes.Replace(page, []byte("FFMPEG_COMMAND"), []byte(html.EscapeString(command)), 1)
+	whip, aac := ffmpegcmd.TestPattern()
+	return []byte(strings.NewReplacer(
+		"FFMPEG_COMMAND", html.EscapeString(command), "FFMPEG_WHIP", html.EscapeString(whip), "FFMPEG_AAC", html.EscapeString(aac),
+	).Replace(string(page)))
 }
 
 // forDialing turns the page of /meet/{room} into that of /call, which is one level

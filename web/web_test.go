@@ -358,7 +358,7 @@ func sources(t *testing.T, f func(name string, content []byte)) {
 
 func TestNoThirdPartyResources(t *testing.T) {
 	externalURL := regexp.MustCompile(`(?i)(https?:)?//[a-z0-9][a-z0-9.-]*\.[a-z]{2,}[^\s"')]*`)
-	names := []string{"http://www.w3.org/2000/svg", session.RelPublisherEvents, "https://github.com/sluicemedia/sluice#player-reports"} // never fetched
+	names := []string{"http://www.w3.org/2000/svg", session.RelPublisherEvents, "https://github.com/sluicemedia/sluice#readme", "https://github.com/sluicemedia/sluice#player-reports"} // never fetched
 	sources(t, func(name string, content []byte) {
 		for _, found := range externalURL.FindAllString(string(content), -1) {
 			if !slices.Contains(names, found) {
@@ -478,7 +478,7 @@ func TestReferencedElementsExist(t *testing.T) {
 		"play":       {"play/play.js", "play/chat.js", "play/choice.js", "play/controls.js", "play/share.js", "play/stats.js", "play/status.js", "shared/chat.js"},
 		"publish":    {"publish/publish.js"},
 		"meet":       {"meet/meet.js", "meet/lobby.js", "meet/panel.js", "shared/chat.js", "meet/tiles/tiles.js"},
-		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "shared/widgets.js"},
+		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "admin/tasks.js", "admin/ready.js", "shared/widgets.js"},
 		"recordings": {"recordings/recordings.js", "recordings/view.js", "shared/widgets.js"},
 	}
 	for page, names := range scripts {

@@ -23,7 +23,7 @@ export interface Room {
   max_viewers: number;
   history: number;
   record: string;
-  urls: { whip: string };
+  urls: { whip: string; rtmp?: string; srt?: string; rtsp?: string };
   live: boolean;
   locked: boolean;
   program: string | null;
@@ -38,6 +38,11 @@ export interface Room {
   warnings?: string[];
   transcode?: string;
   hls?: boolean;
+  rtsp?: boolean;
+  title?: string;
+  poster?: string;
+  listed?: boolean;
+  audience?: number;
   direct?: string;
   waiting_room?: boolean;
   e2ee?: boolean;
@@ -67,10 +72,12 @@ export interface Mix {
 }
 
 // What a request can set. An empty password or member_proof means none, or the node's default.
-export interface RoomSettings extends Required<Omit<Room, 'live' | 'publications' | 'viewers' | 'protected' | 'warnings' | 'urls' | 'member_proof' | 'on_air'>> {
+export interface RoomSettings extends Required<Omit<Room, 'live' | 'publications' | 'viewers' | 'audience' | 'protected' | 'warnings' | 'urls' | 'member_proof' | 'on_air'>> {
   password: string;
   member_proof: string;
 }
+
+export type RoomInfo = Required<Pick<Room, 'name' | 'title' | 'poster' | 'live' | 'audience'>>;
 
 export type RoomChange = { [Field in keyof RoomSettings]?: RoomSettings[Field] | null };
 

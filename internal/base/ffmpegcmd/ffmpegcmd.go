@@ -2,6 +2,8 @@
 // Its test keeps the commands in documents and scripts the same.
 package ffmpegcmd
 
+import "strings"
+
 // SendBuffer is the value of -ts_buffer_size. With the default socket buffer,
 // ffmpeg exits when a large keyframe meets a link that is slower than loopback.
 const SendBuffer = "4000000"
@@ -21,4 +23,11 @@ var encoding = []string{
 func Publish(file, token, url string) []string {
 	parts := append([]string{"ffmpeg -re -i " + file}, encoding...)
 	return append(parts, "-ts_buffer_size "+SendBuffer, "-f whip -authorization "+token, url)
+}
+
+// TestPattern returns the beginnings of two commands that publish a generated picture and tone.
+// whip lacks the token and the URL. aac, for RTMP and SRT, lacks the format and the URL.
+func TestPattern() (whip, aac string) {
+	video := "ffmpeg -re -f lavfi -i testsrc2=size=640x360:rate=30 -re -f lavfi -i sine " + strings.Join(encoding[:len(encoding)-1], " ")
+	return video + " " + encoding[len(encoding)-1] + " -ts_buffer_size " + SendBuffer + " -f whip -authorization", video + " -c:a aac"
 }

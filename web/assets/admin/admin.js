@@ -12,7 +12,7 @@ import { WebhooksView } from './webhooks.js';
 import { notify, restrict, showText } from './widgets.js';
 import { Credentials } from '../shared/credentials.js';
 import { asProblem } from '../client/problem.js';
-import { $, $input, parseLocation, setText, show } from '../shared/ui.js';
+import { $, $input, parseLocation, setText, setTitle, show } from '../shared/ui.js';
 import { drawPill, problemText } from '../shared/widgets.js';
 
 /**
@@ -61,7 +61,7 @@ async function run(action, done = '') {
 /** Draws the tabs and the caller, and hides the other views. */
 function drawFrame() {
   const current = currentTab();
-  document.title = `${current.link.textContent} - Sluice`;
+  setTitle(current.link.textContent);
   for (const tab of tabs) {
     tab.link.ariaCurrent = tab === current ? 'page' : null;
     restrict(tab.link, tab.needsOperator && page.operator === false ? 'admin' : '', ALL_ROOMS);
@@ -78,11 +78,13 @@ function drawResult(error) {
   const { name, needsOperator } = currentTab();
   drawPill($('state'), error ? 'bad' : 'live', error ? (refused ? 'No access' : 'No response') : 'Live');
   showText($('outdated'), error && !refused ? `This view is not up to date. ${problemText(error)}` : '');
+  const wasHidden = $('ask').hidden;
   show($('ask'), refused);
   show($('board'), !refused);
   if (!refused) return;
+  if (wasHidden) $('token').focus();
   setText($('ask-title'), error.status === 403 ? `This token cannot list ${name}.` : 'This page needs a token.');
-  setText($('ask-detail'), `The token needs the “admin” grant ${needsOperator ? ALL_ROOMS : 'on the rooms to show'}. It is kept until you sign out or close this tab.`);
+  setText($('ask-detail'), `Enter the admin key from “sluice init”, or any token with the “admin” grant ${needsOperator ? ALL_ROOMS : 'on the rooms to show'}. It is kept until you sign out or close this tab.`);
   showText($('ask-problem'), (error.status !== 403 && credentials.token) || error.problem === 'origin-refused' ? problemText(error) : '');
 }
 

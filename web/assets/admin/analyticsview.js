@@ -121,7 +121,8 @@ export class AnalyticsView {
 
   async #loadReport() {
     const [{ api }, { room, preset, by, range: selected }] = [this.#page, selection()];
-    const range = room && preset !== 'custom' ? await this.#findActivity(room, selected, preset === 'latest') : selected;
+    const fitted = preset !== 'custom' && (room !== '' || !parseLocation('').query.has('range'));
+    const range = fitted ? await this.#findActivity(room, selected, preset === 'latest') : selected;
     const tableQuery = queryOf(room, range, by);
     const table = await api.summary({ ...tableQuery, limit: String(TABLE_ROWS) });
     const covered = { from: Date.parse(table.from), to: Date.parse(table.to) };
@@ -143,7 +144,7 @@ export class AnalyticsView {
   }
 
   /**
-   * Narrows a range to the time in which a room had sessions, by day, then by hour, then by minute.
+   * Narrows a range to the time in which a room, or for '' any room, had sessions, by day, then by hour, then by minute.
    * @param {string} room @param {Range} range
    * @param {boolean} latest keep only what follows the last idle hour, from the last active day and the day before it
    * @returns {Promise<Range>}

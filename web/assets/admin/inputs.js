@@ -17,7 +17,7 @@ const MAX_MIX_SOURCES = 9;
 const STATES = { idle: 'idle until someone needs it', starting: 'starting', running: 'running', unavailable: 'unavailable' };
 
 /** @param {HTMLElement} button @param {boolean} pressed @param {string} text */
-export function drawToggle(button, pressed, text) {
+function drawToggle(button, pressed, text) {
   button.setAttribute('aria-pressed', String(pressed));
   setText(button, text);
 }
@@ -138,7 +138,7 @@ export class InputManager {
     const tile = cloneTemplate('publication-template');
     tile.dataset.publication = name;
     setText(find(tile, '.name'), name);
-    find(tile, '.program').ariaLabel = `Put ${name} on air`;
+    setText(find(tile, '.program .visually-hidden'), `Put ${name} on air`);
     find(tile, '.preview-link').ariaLabel = `Watch ${name}`;
     onClick(find(tile, '.program'), () => this.#actions.change({ program: name }));
     onClick(find(tile, '.in-mix'), async () => {

@@ -6,11 +6,19 @@
 import { embedCode, pageLink } from '../client/links.js';
 import { $, $select, copyOnClick, find, setText, show } from '../shared/ui.js';
 
+/** Returns the base URL that the node is configured with. @param {API.Room} room */
+export const nodeBase = (room) => room.urls.whip.slice(0, -`whip/${room.name}`.length);
+
+/** Returns the HTML that plays a room on any site. @param {string} base @param {string} room */
+export const playerCode = (base, room) => `<script type="module" src="${base}client/v1/player.js"></script>\n<sluice-player room="${room}"></sluice-player>`;
+
 /** LinksDialog shows links without credentials. A field's data-path is the first segment of its URL's path. */
 export class LinksDialog {
   #page;
   #dialog = $('links-dialog', HTMLDialogElement);
   #room = '';
+  /** @type {Record<string, string | undefined>} the URLs of the protocols that have their own ports */
+  #otherURLs = {};
 
   /** @param {import('./admin.js').Page} page @param {(room: string, base: string) => void} invite opens the invite dialog */
   constructor(page, invite) {
@@ -30,16 +38,18 @@ export class LinksDialog {
     this.#room = room.name;
     setText($('links-title'), `Links for ${room.name}`);
     // An operator may have opened the page at an address that others cannot reach, such as a tunnel's.
-    const bases = new Set([this.#page.base, room.urls.whip.slice(0, -`whip/${room.name}`.length)]);
+    const bases = new Set([this.#page.base, nodeBase(room)]);
     const chosen = $select('links-base').value;
     $select('links-base').replaceChildren(...[...bases].map((base) => new Option(base, base, false, base === chosen)));
     show($('links-base-field'), bases.size > 1);
     show($('links-hls'), Boolean(room.hls));
+    this.#otherURLs = { rtmp: room.urls.rtmp, srt: room.urls.srt, rtsp: room.rtsp ? room.urls.rtsp : undefined };
+    for (const [protocol, url] of Object.entries(this.#otherURLs)) show($(`links-${protocol}`), Boolean(url));
     const open = this.#page.me?.authentication === false && !room.protected;
     const others = room.protected ? 'the room’s password or an invite link' : 'an invite link';
     /** @param {string} grant */
     const needs = (grant) => (this.#page.me?.authentication === false ? others : `a token with the “${grant}” grant, or ${others}`);
-    setText($('links-publish-note'), open ? 'Anyone can publish.' : `Publishers need ${needs('publish')}.`);
+    setText($('links-publish-note'), open ? 'Anyone can publish.' : `Publishers need a stream key, ${needs('publish')}.`);
     setText($('links-watch-note'), open || room.public ? 'Anyone can watch.' : `Viewers need ${needs('subscribe')}.`);
     if (room.e2ee) {
       setText($('links-publish-note'), 'This room is end-to-end encrypted, and these links have no key. Open the call, create a key, and invite people from there.');
@@ -50,10 +60,11 @@ export class LinksDialog {
   }
 
   #drawLinks() {
+    const base = $select('links-base').value;
     for (const field of this.#dialog.querySelectorAll('input')) {
       const { path = '' } = field.dataset;
-      const link = pageLink($select('links-base').value, path, this.#room);
-      field.value = { embed: embedCode(link), hls: `${link}/index.m3u8` }[path] ?? link;
+      const link = pageLink(base, path, this.#room);
+      field.value = this.#otherURLs[path] ?? { element: playerCode(base, this.#room), embed: embedCode(link), hls: `${link}/index.m3u8` }[path] ?? link;
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A client for the parts of the control API that only /admin uses: nodes, webhooks and revocations.
+ * A client for the parts of the control API that only /admin uses: stream keys, sources, nodes, webhooks and revocations.
  * @module
  */
 /** @import * as API from '../../types/api.js' */
@@ -10,10 +10,12 @@ import { asProblem } from '../client/problem.js';
 const SLOW = { timeoutMs: 60000 };
 const MAX_PAGE = 1000;
 
+/** @param {...string} segments */
+const roomPath = (...segments) => `v1/rooms/${segments.map(encodeURIComponent).join('/')}`;
 /** @param {string} id */
 const nodePath = (id) => `v1/nodes/${encodeURIComponent(id)}`;
 
-/** OperatorAPI extends AdminAPI with the routes that do not belong to a room. */
+/** OperatorAPI extends AdminAPI with the routes that other pages do not need. */
 export class OperatorAPI extends AdminAPI {
   /** Reports whether the token has "admin" on all rooms, which /v1/me does not tell. Returns null if that is unknown. */
   async isOperator() {
@@ -23,6 +25,26 @@ export class OperatorAPI extends AdminAPI {
     } catch (error) {
       return asProblem(error).status === 403 ? false : null;
     }
+  }
+
+  /** @param {string} room @returns {Promise<API.StreamKey & {secret: string}>} */
+  createStreamKey(room) {
+    return this.send('POST', roomPath(room, 'keys'), { name: 'Encoder' });
+  }
+
+  /** @param {string} room @returns {Promise<API.Remote>} the source of the default publication */
+  source(room) {
+    return this.send('GET', roomPath(room, 'sources', 'main'));
+  }
+
+  /** @param {string} room @param {{url: string, on_demand: boolean}} source */
+  putSource(room, source) {
+    return this.send('PUT', roomPath(room, 'sources', 'main'), source);
+  }
+
+  /** @param {string} room @param {string} kind "keys", "sources" or "destinations" @param {string} id */
+  deleteItem(room, kind, id) {
+    return this.send('DELETE', roomPath(room, kind, id));
   }
 
   /** @returns {Promise<API.Cluster>} */

@@ -3,7 +3,8 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { InputManager, drawToggle } from './inputs.js';
+import { InputManager } from './inputs.js';
+import { attachMenu } from './menu.js';
 import { createItemLists } from './roomitems.js';
 import { restrict } from './widgets.js';
 import { layerLine } from '../client/layers.js';
@@ -24,6 +25,8 @@ import { KeyedList, count, drawPill, onClick } from '../shared/widgets.js';
  * @property {() => void} invite
  * @property {(room: API.Room) => void} links
  * @property {() => Promise<void>} edit
+ * @property {() => Promise<void>} newKey
+ * @property {(kind: string, id: string) => Promise<void>} deleteItem
  */
 
 /** RoomView renders one room. */
@@ -47,8 +50,8 @@ export class RoomView {
     this.element.dataset.room = name;
     /** @param {string} selector */
     const child = (selector) => find(this.element, selector);
-    setText(child('.fold .name'), name);
-    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.report', 'Report of'], ['.invite', 'Invite to'], ['.links', 'Links for'], ['.access', 'Settings of'], ['.end-room', 'End'], ['.delete-room', 'Delete']]) {
+    attachMenu(find(this.element, '.more-actions', HTMLButtonElement), child('.room-menu'));
+    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.report', 'Report of'], ['.invite', 'Invite to'], ['.links', 'Links for'], ['.access', 'Settings of'], ['.more-actions', 'More actions for'], ['.end-room', 'End'], ['.delete-room', 'Delete']]) {
       child(selector).setAttribute('aria-label', `${label} ${name}`);
     }
     find(this.element, '.report', HTMLAnchorElement).href = `?view=analytics&room=${encodeURIComponent(name)}`;
@@ -59,12 +62,13 @@ export class RoomView {
     child('.invite').addEventListener('click', actions.invite);
     child('.links').addEventListener('click', () => { if (this.#room) actions.links(this.#room); });
     onClick(child('.access'), actions.edit);
+    onClick(child('.new-key'), actions.newKey);
     onClick(child('.lock'), () => actions.change({ locked: !this.#room?.locked }));
     onClick(child('.end-room'), () => actions.end());
     onClick(child('.delete-room'), () => actions.delete());
     this.#inputs = new InputManager(this.element, base, actions);
     this.#sessions = new KeyedList(child('.sessions'), (key, item) => this.#createSessionRow(key, item), drawSession);
-    this.itemLists = createItemLists(this.element, (identity) => this.#identities.has(identity));
+    this.itemLists = createItemLists(this.element, (identity) => this.#identities.has(identity), actions.deleteItem);
   }
 
   get expanded() {
@@ -86,12 +90,13 @@ export class RoomView {
     /** @param {string} selector */
     const child = (selector) => find(this.element, selector);
     drawPill(child('.pill.live'), room.live ? 'live' : '', room.live ? 'Live' : 'Off air');
-    const details = [count(room.publications ?? 0, 'publication'), count(room.viewers ?? 0, 'viewer')];
+    setText(child('.fold .name'), room.title || room.name);
+    const details = [count(room.publications ?? 0, 'publication'), count(room.audience ?? room.viewers, 'viewer')];
+    if (room.title) details.unshift(room.name);
     if (room.program) details.push(`program: ${room.program}`);
     setText(child('.facts'), details.join(', '));
-    drawToggle(child('.lock'), Boolean(room.locked), room.locked ? 'Locked' : 'Lock');
-    child('.lock').setAttribute('aria-label', `Lock ${room.name}`);
-    show(child('.public'), Boolean(room.public));
+    setText(child('.lock'), room.locked ? 'Unlock' : 'Lock');
+    for (const setting of /** @type {const} */ (['public', 'listed', 'hls', 'locked'])) show(child(`.pill.${setting}`), Boolean(room[setting]));
     setText(child('.warnings'), room.warnings?.join('\n') ?? '');
     show(child('.warnings'), Boolean(room.warnings?.length));
     this.#drawGrants(room);

@@ -42,6 +42,10 @@ function readForm() {
     backup: $input('room-backup').value || null,
     transcode: $input('room-transcode').checked ? 'auto' : 'off',
     hls: $input('room-hls').checked,
+    rtsp: $input('room-rtsp').checked,
+    title: $input('room-label').value.trim(),
+    poster: $input('room-poster').value,
+    listed: $input('room-listed').checked,
     mix: readMix(),
     direct: $input('room-direct').checked ? 'auto' : 'off',
     waiting_room: $input('room-waiting-room').checked,
@@ -70,6 +74,10 @@ function writeForm(settings) {
   $input('room-backup').value = settings.backup ?? '';
   $input('room-transcode').checked = settings.transcode === 'auto';
   $input('room-hls').checked = settings.hls;
+  $input('room-rtsp').checked = settings.rtsp;
+  $input('room-label').value = settings.title;
+  $input('room-poster').value = settings.poster;
+  $input('room-listed').checked = settings.listed;
   $input('room-direct').checked = settings.direct === 'auto';
   $input('room-waiting-room').checked = settings.waiting_room;
   $input('room-e2ee').checked = settings.e2ee;

@@ -6,11 +6,13 @@
 import { showText, timeText } from './widgets.js';
 import { asProblem } from '../client/problem.js';
 import { cloneTemplate, find, setText, show } from '../shared/ui.js';
-import { KeyedList, drawPill, problemText } from '../shared/widgets.js';
+import { KeyedList, drawPill, onClick, problemText } from '../shared/widgets.js';
 
 const REFRESH_MS = 3000;
 /** @type {Record<string, string>} */
 const STATE_TEXT = { idle: 'Idle', connecting: 'Connecting', live: 'Live', retrying: 'Retrying' };
+
+/** @typedef {import('./room.js').Actions['deleteItem']} DeleteItem */
 
 /** @template T ItemList shows one list of a room, and hides its section while it is empty. */
 class ItemList {
@@ -20,12 +22,21 @@ class ItemList {
   #list;
   #busy = false;
 
-  /** @param {HTMLElement} room @param {string} kind @param {(item: T) => string} keyOf @param {(row: HTMLElement, item: T) => void} draw */
-  constructor(room, kind, keyOf, draw) {
+  /**
+   * @param {HTMLElement} room @param {DeleteItem} deleteItem @param {string} kind
+   * @param {(item: T) => string} keyOf @param {(row: HTMLElement, item: T) => void} draw
+   */
+  constructor(room, deleteItem, kind, keyOf, draw) {
     this.#section = find(room, `[data-items=${kind}]`);
     this.#kind = kind;
     this.#keyOf = keyOf;
-    this.#list = new KeyedList(find(this.#section, 'ul'), () => cloneTemplate('item-template'), draw);
+    this.#list = new KeyedList(find(this.#section, 'ul'), (id) => {
+      const row = cloneTemplate('item-template');
+      const button = find(row, '.delete-item');
+      button.ariaLabel = `Delete ${id}`;
+      onClick(button, () => deleteItem(kind, id));
+      return row;
+    }, draw);
   }
 
   /** Does nothing if the list was read recently. @param {import('../client/adminapi.js').AdminAPI} api @param {string} room */
@@ -47,20 +58,26 @@ class ItemList {
   }
 }
 
-/** @param {HTMLElement} room the element of a room @param {(identity: string) => boolean} hasSession */
-export const createItemLists = (room, hasSession) => [
-  new ItemList(room, 'sources', (source) => source.name, drawRemote),
-  new ItemList(room, 'destinations', (destination) => destination.name, drawRemote),
-  new ItemList(room, 'keys', (/** @type {API.StreamKey} */ key) => key.id, (row, key) => drawKey(row, key, hasSession(key.identity))),
+/** @param {HTMLElement} room the element of a room @param {(identity: string) => boolean} hasSession @param {DeleteItem} deleteItem */
+export const createItemLists = (room, hasSession, deleteItem) => [
+  new ItemList(room, deleteItem, 'sources', (source) => source.name, drawRemote),
+  new ItemList(room, deleteItem, 'destinations', (destination) => destination.name, drawRemote),
+  new ItemList(room, deleteItem, 'keys', (/** @type {API.StreamKey} */ key) => key.id, (row, key) => drawKey(row, key, hasSession(key.identity))),
 ];
 
+/** Returns the pill of a source or destination. @param {API.Remote} remote */
+export function remoteState({ enabled, state, cause }) {
+  const text = enabled === false ? 'Disabled' : STATE_TEXT[state] ?? state;
+  return cause ? { tone: 'bad', text: `${text}: ${cause}` } : { tone: { live: 'live', connecting: 'warn', retrying: 'warn' }[state] ?? '', text };
+}
+
 /** @param {HTMLElement} row @param {API.Remote} remote */
-function drawRemote(row, { name, target, publication, on_demand: onDemand, enabled, state, cause, node }) {
+function drawRemote(row, remote) {
+  const { name, target, publication, on_demand: onDemand, enabled, node } = remote;
   setText(find(row, '.name'), name);
   setText(find(row, '.identity'), target);
-  const tone = cause ? 'bad' : { live: 'live', connecting: 'warn', retrying: 'warn' }[state] ?? '';
-  const text = enabled === false ? 'Disabled' : STATE_TEXT[state] ?? state;
-  drawPill(find(row, '.pill'), tone, cause ? `${text}: ${cause}` : text);
+  const { tone, text } = remoteState(remote);
+  drawPill(find(row, '.pill'), tone, text);
   const details = [onDemand && 'on demand', enabled !== undefined && `sends ${publication || 'the program'}`, node && `on node ${node}`];
   setText(find(row, '.what'), details.filter(Boolean).join(' · '));
 }

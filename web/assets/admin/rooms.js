@@ -4,7 +4,9 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { LinksDialog } from './links.js';
+import { ReadyDialog } from './ready.js';
 import { RoomView } from './room.js';
+import { TaskDialog } from './tasks.js';
 import { notify, showText, unreachableText } from './widgets.js';
 import { InviteDialog } from '../shared/invites.js';
 import { asProblem } from '../client/problem.js';
@@ -30,6 +32,8 @@ export class RoomsView {
   #page;
   #form;
   #links;
+  #ready;
+  #tasks;
   #shown = PAGE_SIZE;
   /** @type {Map<string, RoomView>} */
   #views = new Map();
@@ -43,6 +47,11 @@ export class RoomsView {
     this.#page = page;
     this.#form = new RoomForm(page, (room, created) => this.#reportSaved(room, created));
     this.#links = new LinksDialog(page, (room, base) => this.#invite(room, base));
+    this.#ready = new ReadyDialog(page);
+    this.#tasks = new TaskDialog(page, (setup) => {
+      this.#ready.open(setup);
+      this.#reveal(setup.room.name);
+    });
     $('new-room').addEventListener('click', () => this.#form.open(null));
     $('search').addEventListener('input', () => this.#search($input('search').value.trim()));
     $('more-rooms').addEventListener('click', () => {
@@ -64,11 +73,12 @@ export class RoomsView {
     this.#drawRooms(rooms.slice(0, this.#shown));
     drawFigures(rooms, list.more);
     setText($('rooms-title'), search ? 'Matching rooms' : 'All rooms');
-    const none = search ? `No room has “${search}” in its name.` : 'There are no rooms. Create one here, or publish to a new name.';
+    const none = search ? `No room has “${search}” in its name.` : 'There are no rooms. Start with a broadcast, a meeting or a camera.';
     showText($('empty'), rooms.length ? '' : none);
     showText($('rooms-unreachable'), unreachableText(list.unreachable, 'rooms and sessions'));
     show($('more-rooms'), list.more || rooms.length > this.#shown);
-    await Promise.all(rooms.map((room) => this.#drawBody(room)));
+    this.#tasks.openFromURL(); // the user has signed in by now
+    await Promise.all([this.#ready.refresh(), ...rooms.map((room) => this.#drawBody(room))]);
   }
 
   /** @param {string} text */
@@ -82,8 +92,13 @@ export class RoomsView {
   }
 
   /** @param {API.Room} room @param {boolean} created */
-  async #reportSaved({ name }, created) {
+  #reportSaved({ name }, created) {
     notify('good', `${created ? 'Created' : 'Saved'} ${name}.`);
+    this.#reveal(name);
+  }
+
+  /** @param {string} name */
+  async #reveal(name) {
     await this.#page.refresh();
     if (!this.#views.has(name)) await this.#search(name); // it is beyond the shown rooms, or does not match
     this.#views.get(name)?.element.scrollIntoView({ block: 'nearest' });
@@ -115,6 +130,12 @@ export class RoomsView {
       invite: () => this.#invite(room, base),
       links: (settings) => this.#links.open(settings),
       edit: () => run(async () => this.#form.open(await api.room(room))),
+      // The empty change makes the room permanent, which a key requires.
+      newKey: () => run(async () => this.#ready.open({ task: 'broadcast', room: await api.change(room, {}), key: (await api.createStreamKey(room)).secret })),
+      deleteItem: async (kind, id) => {
+        const effect = 'A stream that uses it ends at once. This cannot be undone.';
+        if (await confirmDialog(`Delete ${id} from the ${kind} of ${room}?`, effect, 'Delete')) await run(() => api.deleteItem(room, kind, id), `Deleted ${id}.`);
+      },
       onExpand: refresh,
     };
   }
@@ -198,6 +219,6 @@ function drawFigures(rooms, more) {
     ['Rooms', sum(() => 1)],
     ['On air', sum((room) => Number(room.live))],
     ['Publications', sum((room) => room.publications)],
-    ['Viewers', sum((room) => room.viewers)],
+    ['Viewers', sum((room) => room.audience ?? room.viewers)],
   ]);
 }

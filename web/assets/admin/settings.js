@@ -11,7 +11,7 @@ export const DEFAULTS = {
   name: '', public: false, locked: false, password: '', guests: ['publish', 'subscribe'], members: [], member_proof: '',
   wait: false, record: 'off', conflict: 'reject', program: null, max_viewers: 0, max_publications: 0, history: 0,
   transcode: 'off', hls: false, program_audio: null, backup: null, mix: null,
-  direct: 'off', waiting_room: false, e2ee: false,
+  direct: 'off', waiting_room: false, e2ee: false, rtsp: false, title: '', poster: '', listed: false,
 };
 
 /** @type {Record<keyof Settings, string>} */
@@ -20,7 +20,7 @@ const LABELS = {
   wait: 'Viewers before the publisher', record: 'Recording', conflict: 'Second publisher', program: 'Program',
   max_viewers: 'Viewer limit', max_publications: 'Publication limit', history: 'Chat history',
   transcode: 'Transcoding', hls: 'HLS', program_audio: 'Audio from', backup: 'Backup', mix: 'Mix',
-  direct: 'Direct calls', waiting_room: 'Waiting room', e2ee: 'End-to-end encryption',
+  direct: 'Direct calls', waiting_room: 'Waiting room', e2ee: 'End-to-end encryption', rtsp: 'RTSP', title: 'Title', poster: 'Poster', listed: 'Listed',
 };
 
 const FIELDS = /** @type {(keyof Settings)[]} */ (Object.keys(DEFAULTS));

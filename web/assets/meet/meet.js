@@ -29,7 +29,7 @@ import { Panel } from './panel.js';
 import { PeopleList } from './peoplelist.js';
 import { received } from '../client/stats.js';
 import { Tiles } from './tiles/tiles.js';
-import { $, $input, setText, show } from '../shared/ui.js';
+import { $, $input, setText, setTitle, show } from '../shared/ui.js';
 import { WaitingList } from './waitinglist.js';
 
 /** @typedef {import('../../types/sluice.js').Room} Room */
@@ -115,7 +115,7 @@ function showEnd(notice) {
   showWarning(null);
   writeNotice('over', notice);
   setPhase('over');
-  document.title = `Meet ${meeting.title} · Sluice`;
+  setTitle(`Meet ${meeting.title}`);
   $('over-title').focus();
 }
 
@@ -139,7 +139,7 @@ function draw(call) {
   const count = call.participants.length;
   panel.people(count);
   show($('alone'), meeting.known && count === 1);
-  document.title = `(${count}) ${meeting.title} · Sluice`;
+  setTitle(`(${count}) ${meeting.title}`);
   if (!viewOnly) sender.drawButtons();
   show($('alone-offer'), !call.info.locked);
   if ($('pill').dataset.tone === 'live') setText($('state'), ['In the call', viewOnly && 'view only', call.info.locked && 'locked'].filter(Boolean).join(', '));
@@ -191,7 +191,7 @@ await encryption.start();
 if (meeting.dialing) {
   new Dialer(meeting, { openDevices: () => setViewOnly(false), startCall, key: encryption.key });
 } else {
-  document.title = `Meet ${meeting.title} · Sluice`;
+  setTitle(`Meet ${meeting.title}`);
   setText($('room'), meeting.title);
   if (!$input('name').value) $('name').focus();
   if (await openLobby() && query.get('auto') === '1') entry.join();

@@ -9,7 +9,7 @@ import { Credentials } from '../shared/credentials.js';
 import { asProblem } from '../client/problem.js';
 import { RecordingView } from './view.js';
 import { summaryOf, isComposing, isRunning, manifestOf, localFileURL, startText, stateOf, completenessText } from '../shared/recordingformat.js';
-import { $, $input, $select, find, createElement, parseLocation, setText, show, cloneTemplate } from '../shared/ui.js';
+import { $, $input, $select, find, createElement, parseLocation, setText, setTitle, show, cloneTemplate } from '../shared/ui.js';
 import { KeyedList, drawPill, onClick, problemText, confirmDialog } from '../shared/widgets.js';
 
 const REFRESH_MS = 2000;
@@ -168,7 +168,7 @@ function poll() {
 
 // ---- start ------------------------------------------------------------------------------
 
-document.title = `Recordings of ${room} · Sluice`;
+setTitle(`Recordings of ${room}`);
 setText($('room'), room);
 onClick($('start'), () => runAction(async () => {
   const started = await api.startRecording(room, $select('start-layout').value);

@@ -177,6 +177,7 @@ func TestE2EAnalyticsControls(t *testing.T) {
 	n := startAdminNode(t, withHistory(t, twoStreams(last)))
 	p := openAdmin(t, n.URL()+"/admin#token=team-key")
 	p.call("POST", "/v1/rooms", `{"name":"team1"}`)
+	p.Click(".more-actions")
 	p.WaitText(".admin-room .report", "Report")
 	p.screenshotWhole("analytics-rooms")
 	p.NavigateBy(`q('.admin-room .report').click()`)

@@ -77,6 +77,7 @@ func TestE2EAdminAnalytics(t *testing.T) {
 	p := openAdmin(t, n.URL()+"/admin?view=analytics#token=owner-key")
 	p.waitFigure("Viewer sessions", "4")
 	p.waitFigure("Freeze ratio", "5 %")
+	p.WaitText("#analytics-range", "per minute") // the default range fits the data
 	p.WaitText("[data-field=drop_causes]", "Nothing was received from the client for 30 seconds.")
 	p.WaitText("[data-field=drop_causes]", "Viewers: Check the network")
 

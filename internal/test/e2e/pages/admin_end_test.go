@@ -16,6 +16,7 @@ func TestE2EAdminEndsOrDeletesARoom(t *testing.T) {
 	guest.WaitText("#state", "In the call")
 	p := s.Watch("/admin#token=owner-key", gatewaytest.PageOptions{})
 	p.Resize(360, 640)
+	p.Click(".more-actions")
 	p.Click(".end-room")
 	p.SaveScreenshot("admin-end")
 	p.Click("#sure-yes")
@@ -25,6 +26,7 @@ func TestE2EAdminEndsOrDeletesARoom(t *testing.T) {
 	}
 
 	p.SaveScreenshot("admin-ended")
+	p.Click(".more-actions")
 	p.Click(".delete-room")
 	p.SaveScreenshot("admin-delete")
 	p.Click("#sure-yes")

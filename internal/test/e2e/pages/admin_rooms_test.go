@@ -93,7 +93,7 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	}
 	p.inspect("new-room")
 	toggle := func() {
-		for _, box := range []string{"public", "locked", "wait", "record", "transcode", "hls"} {
+		for _, box := range []string{"public", "locked", "wait", "record", "transcode", "hls", "rtsp", "listed"} {
 			p.Click("#room-" + box)
 		}
 	}
@@ -103,13 +103,14 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	for field, value := range map[string]string{
 		"program-audio": "desk", "backup": "spare", "mix-name": "both", "mix-height": "360", "mix-sources": "slides, camera-2",
 		"name": "stage", "password": "open sesame", "members": "ben\n ann \n\nben", "proof": "name", "conflict": "replace",
-		"program": "camera-2", "max-viewers": "500", "max-publications": "4", "history": "0",
+		"program": "camera-2", "max-viewers": "500", "max-publications": "4", "history": "0", "label": "Main stage", "poster": "https://example.org/a.jpg",
 	} {
 		p.set("#room-"+field, value)
 	}
 	p.save()
 	const created = `{"public":true,"locked":true,"wait":true,"record":"auto","guests":["publish"],"protected":true,"members":["ann","ben"],
 		"member_proof":"name","conflict":"replace","program":"camera-2","max_viewers":500,"max_publications":4,"history":-1,"transcode":"auto","hls":true,
+		"rtsp":true,"listed":true,"title":"Main stage","poster":"https://example.org/a.jpg",
 		"program_audio":"desk","backup":"spare","mix":{"name":"both","layout":"pip","sources":["slides","camera-2"],"height":360}}`
 	p.checkRoom("stage", created)
 
@@ -320,7 +321,7 @@ func TestE2EAdminByKeyboard(t *testing.T) {
 
 	p.tabTo("[data-view=nodes]")
 	p.Type(keyEnter)
-	p.Until(`location.search === '?view=nodes' && document.title === 'Nodes - Sluice' && q('[aria-current=page]').innerText === 'Nodes'`)
+	p.Until(`location.search === '?view=nodes' && document.title === 'Nodes · Sluice' && q('[aria-current=page]').innerText === 'Nodes'`)
 	p.tabTo(".node .drain")
 
 	// The Back button must not return to a page that still has the token.

@@ -48,7 +48,7 @@ func TestE2EAdmin(t *testing.T) {
 	clickElement(t, admin, `document.getElementById('sure-yes')`)
 	waitTrue(t, admin, "the viewer has gone", fmt.Sprintf(`!document.querySelector('[data-session="%s"]')`, before))
 	clickElement(t, admin, `room('demo').querySelector('.lock')`)
-	waitTrue(t, admin, "the room is locked", `room('demo').querySelector('.lock').innerText === 'Locked'`)
+	waitTrue(t, admin, "the room is locked", `room('demo').querySelector('.locked').checkVisibility()`)
 	admin.Resize(390, 844)
 	admin.Screenshot("admin-phone")
 	waitTrue(t, admin, "nothing is wider than a phone", `document.documentElement.scrollWidth <= 390`)

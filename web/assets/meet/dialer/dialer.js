@@ -12,7 +12,7 @@ import { Contacts } from './contacts.js';
 import { Phone, isOpen } from '../../client/room/index.js';
 import { asProblem } from '../../client/problem.js';
 import { Ringer } from './ringer.js';
-import { $, $input, setText, show } from '../../shared/ui.js';
+import { $, $input, setText, setTitle, show } from '../../shared/ui.js';
 
 /** @typedef {'accept' | 'join' | 'continue'} Entrance as a callee, as the caller, or from another device or page load */
 
@@ -281,7 +281,7 @@ export class Dialer {
     this.#meeting.title = own ? this.#others(own) : 'Call';
     setText($('room'), this.#meeting.title);
     if (this.#meeting.call) return;
-    document.title = this.#incoming ? `${this.#incoming.from} is calling · Sluice` : 'Call · Sluice';
+    setTitle(this.#incoming ? `${this.#incoming.from} is calling` : 'Call');
     const contacts = this.#contacts;
     show($('sign-in'), !contacts);
     show($('dial-board'), contacts !== null);
