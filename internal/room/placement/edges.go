@@ -23,6 +23,8 @@ const (
 	edgeIdleTimeout = 10 * time.Second
 	// pullTimeout limits the wait for the first media of a pulled room.
 	pullTimeout = 5 * time.Second
+	// ownerCheckInterval is how often that wait checks who owns the room.
+	ownerCheckInterval = 100 * time.Millisecond
 
 	pathEdge = "/node/edge" // returns a node's EdgeStatus for a room
 )
@@ -77,11 +79,22 @@ func (e *Edges) ensure(ctx context.Context, room, publication string) error {
 	if x == nil {
 		return sfu.ErrClosed
 	}
-	if err := x.wait(ctx); err != nil {
-		return err
+	// If the owner has died and this node succeeds it, the pull never becomes ready.
+	for deadline := time.Now().Add(pullTimeout); ; {
+		step, cancel := context.WithTimeout(ctx, ownerCheckInterval)
+		err := x.wait(step)
+		waiting := step.Err() != nil && ctx.Err() == nil && time.Now().Before(deadline)
+		cancel()
+		switch owner, owned = e.node.Registry.Owner(room); {
+		case err == nil:
+			x.pull.Prepare(ctx, publication)
+			return nil
+		case owned && owner.Node == e.node.ID:
+			return nil
+		case !waiting:
+			return err
+		}
 	}
-	x.pull.Prepare(ctx, publication)
-	return nil
 }
 
 func (x *edge) wait(ctx context.Context) error {

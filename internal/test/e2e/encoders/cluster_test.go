@@ -100,3 +100,14 @@ func TestE2EOwnerDrains(t *testing.T) {
 		})
 	}
 }
+
+func TestE2EOwnerIsKilled(t *testing.T) {
+	for _, protocol := range []string{"rtmp", "srt"} {
+		t.Run(protocol, func(t *testing.T) {
+			s := startForwardedShow(t, protocol)
+			if sum := s.survive(t, s.owner.Kill); sum.Pause > 4*time.Second {
+				t.Errorf("got the pauses %v, want at most 3 s and a keyframe interval of 1 s", sum.Pauses)
+			}
+		})
+	}
+}
