@@ -58,7 +58,7 @@ var examples = map[string][]string{
 		"sluice rooms sources set yard main rtsp://admin@192.168.1.20/stream1 \\\n  --secret-file camera.txt --on-demand",
 	},
 	"sluice rooms destinations set": {
-		"sluice rooms destinations set studio twitch rtmp://live.twitch.tv/app \\\n  --secret-file twitch.txt",
+		"sluice rooms destinations set studio twitch \\\n  rtmps://ingest.global-contribute.live-video.net/app --secret-file key.txt",
 	},
 	"sluice rooms invite create": {
 		"sluice rooms invite create studio --name Press --grants subscribe --ttl 2d",
