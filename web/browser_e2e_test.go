@@ -72,9 +72,9 @@ func openTab(t *testing.T, browser context.Context, url string, allowed ...strin
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser)
 	p := &tab{t: t, ctx: ctx, allowed: allowed}
-	// The player asks whether it may chat, and tries a WebSocket, which the fake gateway lacks.
+	// The player and the publisher ask whether they may chat, and try a WebSocket, which the fake gateway lacks.
 	p.allowed = append(p.allowed, "Error during WebSocket handshake")
-	if strings.Contains(url, "/play/") {
+	if strings.Contains(url, "/play/") || strings.Contains(url, "/publish/") {
 		p.allowed = append(p.allowed, "/v1/rooms/garden/events")
 	}
 	if err := chromedp.Listen(ctx, p.listen); err != nil {

@@ -62,6 +62,8 @@ func serveHLSPlayer(t *testing.T, setting string) string {
 	routes.Handle("/embed/", pages.Embed)
 	routes.Handle("/assets/", pages.Assets)
 	routes.Handle("/assets/{version}/hls.min.js", http.NotFoundHandler())
+	routes.Handle("/client/v1/", pages.Client)
+	routes.HandleFunc("/v1/rooms/{room}/info", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{}`)) })
 	routes.HandleFunc("/hls/garden/index.m3u8", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/vnd.apple.mpegurl")
 		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,CODECS=\"avc1.42c01e,opus\",RESOLUTION=2x2\nv.m3u8\n") // the browser may have disconnected

@@ -1,4 +1,5 @@
 // Fails the type check when sluice.d.ts and the client's implementation differ.
+import type { PlayerElement } from '../assets/client/player/element.js';
 import type * as Actual from '../assets/client/sluice.js';
 import type * as Declared from './sluice.js';
 
@@ -21,5 +22,6 @@ type Classes = Exclude<keyof typeof Declared, 'SluiceError'>;
 export type Checks = [
   None<Exclude<keyof typeof Actual, keyof typeof Declared>>,
   None<{ [Name in Classes]: `${Name}.${Differences<(typeof Actual)[Name], (typeof Declared)[Name]> & string}` }[Classes]>,
+  Fits<PlayerElement, Declared.PlayerElement>,
   Fits<Actual.SluiceError, Declared.SluiceError>,
 ];

@@ -39,3 +39,6 @@ export function secondsText(ms) {
   const seconds = Math.max(1, Math.round(ms / 1000));
   return `${seconds} second${seconds === 1 ? '' : 's'}`;
 }
+
+/** Adds the time of the next attempt to a notice. @param {import('./problem.js').Notice} notice @param {number} ms */
+export const withRetry = (notice, ms) => ({ ...notice, next: `${notice.next} Next attempt in ${secondsText(ms)}.`.trim() });

@@ -126,6 +126,8 @@ function byName({ problem, detail }, role) {
       return { ...BAD_INVITE, askToken: true };
     case 'token-revoked':
       return { title: 'Your access was revoked.', detail: 'The invite, token or password is no longer valid.', next: 'Ask for a new one.', askToken: true };
+    case 'token-unavailable': // from the client itself
+      return { title: 'This page could not get a token.', detail: '', next: 'This page keeps trying.' };
     case 'room-locked':
       return { title: 'The room is locked.', detail: 'It does not accept new participants.', next: 'Ask a moderator to unlock it.' };
     case 'publication-busy':

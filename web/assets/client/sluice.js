@@ -4,3 +4,4 @@
  */
 export * from './player.js';
 export { Phone, Room } from './room/index.js';
+export { Publisher } from './publisher/index.js';

@@ -2,7 +2,7 @@
  * The player's controls and keyboard shortcuts.
  * @module
  */
-import { SOURCE, autoText, menuName } from '../client/layers.js';
+import { autoText } from '../client/layers.js';
 import { $, $input, $select, setText, show } from '../shared/ui.js';
 
 const HIDE_MS = 3000; // the controls hide after this long without input
@@ -15,70 +15,39 @@ export class Controls {
   #player;
   #video;
   #hideTimer = 0;
-  /** Whether the user has paused. A paused player has no session. */
-  paused = false;
 
-  /** @param {import('../client/player/playback.js').Playback} player @param {HTMLVideoElement} video */
+  /** @param {import('../client/player.js').Player} player @param {HTMLVideoElement} video */
   constructor(player, video) {
     this.#player = player;
     this.#video = video;
     this.#addPause();
     this.#addVolume();
     addScreenModes(video);
-    $('quality').addEventListener('change', () => player.layers.choose($select('quality').value));
-    player.addEventListener('layers', () => drawQuality(player.layers));
-    player.addEventListener('media', () => this.#play());
-    player.addEventListener('frame', () => this.#reveal());
+    $('quality').addEventListener('change', () => player.selectLayer($select('quality').value));
+    player.addEventListener('layerschange', () => drawQuality(player));
+    player.addEventListener('audioblocked', () => show($('sound'), true));
+    player.addEventListener('statechange', () => this.#drawState());
     for (const name of ['pointermove', 'pointerdown', 'keydown', 'focusin']) document.addEventListener(name, () => this.#reveal());
     document.addEventListener('keydown', onKey);
   }
 
-  /** Pausing ends the session. Resuming opens a new one, at live. @param {boolean} paused */
-  setPaused(paused) {
-    if (paused === this.paused) return;
-    this.paused = paused;
+  #drawState() {
+    const paused = this.#player.state === 'paused';
     $('pause').dataset.paused = String(paused);
     $('pause').ariaLabel = paused ? 'Play' : 'Pause';
     if (!paused && document.activeElement === $('resume')) $('pause').focus();
     show($('resume'), paused);
-    if (!paused) {
-      this.#player.start();
-      return;
-    }
-    this.#player.stop(); // first, because a canceled takeover plays the element
-    this.#video.pause();
-    show($('sound'), false);
+    if (paused) show($('sound'), false);
     this.#reveal();
   }
 
   #addPause() {
-    const video = this.#video;
-    $('pause').addEventListener('click', () => this.setPaused(!this.paused));
-    $('resume').addEventListener('click', () => this.setPaused(false));
-    video.addEventListener('click', () => { if (video.paused && !this.paused) this.#play(); });
-    // The browser has controls of its own: media keys, picture-in-picture, and full screen on an iPhone.
-    navigator.mediaSession?.setActionHandler('pause', () => this.setPaused(true));
-    navigator.mediaSession?.setActionHandler('play', () => this.setPaused(false));
-    video.addEventListener('play', () => { if (!video.paused) this.setPaused(false); });
-    video.addEventListener('pause', () => {
-      // The element also pauses when a session ends, and while a takeover waits for the new session.
-      const live = video.srcObject instanceof MediaStream ? video.srcObject.active : this.#player.hls && video.readyState > 0 && !video.ended;
-      if (video.paused && live && this.#player.state === 'connected' && !this.#player.webrtc?.moving) this.setPaused(true);
-    });
-  }
-
-  /** Starts playback, muted if the browser requires a user gesture for audio. */
-  async #play() {
-    const video = this.#video;
-    if (this.paused) return;
-    try {
-      await video.play();
-    } catch (error) {
-      if (/** @type {DOMException} */ (error).name !== 'NotAllowedError' || video.muted || this.paused) return;
-      video.muted = true;
-      show($('sound'), true);
-      await video.play().catch(() => {}); // a tap on the video starts it
-    }
+    const player = this.#player;
+    $('pause').addEventListener('click', () => (player.state === 'paused' ? player.play() : player.pause()));
+    $('resume').addEventListener('click', () => player.play());
+    this.#video.addEventListener('click', () => { if (this.#video.paused && player.state !== 'paused') player.play(); });
+    navigator.mediaSession?.setActionHandler('pause', () => player.pause());
+    navigator.mediaSession?.setActionHandler('play', () => player.play());
   }
 
   #addVolume() {
@@ -93,7 +62,7 @@ export class Controls {
     const unmute = () => {
       video.muted = false;
       if (video.volume === 0) video.volume = 1;
-      if (!this.paused) video.play().catch(() => {}); // it is usually playing already
+      if (this.#player.state !== 'paused') video.play().catch(() => {}); // it is usually playing already
     };
     $('mute').addEventListener('click', () => { if (isSilent()) unmute(); else video.muted = true; });
     $('sound').addEventListener('click', unmute);
@@ -110,7 +79,7 @@ export class Controls {
     document.body.classList.remove('idle');
     clearTimeout(this.#hideTimer);
     this.#hideTimer = window.setTimeout(() => {
-      const busy = this.#player.facts.state !== 'playing' || document.querySelector('.chrome :focus-visible');
+      const busy = this.#player.state !== 'playing' || document.querySelector('.chrome :focus-visible');
       if (!busy) document.body.classList.add('idle');
     }, HIDE_MS);
   }
@@ -136,19 +105,18 @@ function addScreenModes(video) {
   });
 }
 
-/** Updates the quality menu's options in place, because the menu may be open. @param {import('../client/player/playback.js').Playback['layers']} layers */
-function drawQuality({ announced, current, chosen }) {
+/** Updates the quality menu's options in place, because the menu may be open. @param {import('../client/player.js').Player} player */
+function drawQuality({ layers, diagnostics }) {
   const menu = $select('quality');
-  const items = [{ rid: '', active: true }, ...announced];
+  const items = [{ id: '', label: autoText(diagnostics.layers.current), available: true }, ...layers];
   menu.length = items.length;
-  items.forEach((item, i) => {
-    setText(menu.options[i], item.rid ? menuName(item, announced) : autoText(current));
-    Object.assign(menu.options[i], { value: item.rid, disabled: !item.active });
+  items.forEach(({ id, label, available }, i) => {
+    setText(menu.options[i], label);
+    Object.assign(menu.options[i], { value: id, disabled: !available });
   });
-  const rid = chosen || (current?.auto === false ? current.rid || SOURCE : '');
-  const index = Math.max(0, items.findIndex((item) => item.rid === rid));
+  const index = layers.findIndex((layer) => layer.selected) + 1;
   if (menu.selectedIndex !== index) menu.selectedIndex = index;
-  show(menu, announced.length > 1);
+  show(menu, layers.length > 1);
 }
 
 /** @param {KeyboardEvent} event */

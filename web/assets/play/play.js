@@ -19,12 +19,14 @@
  */
 import { Access } from '../shared/access.js';
 import { Credentials } from '../shared/credentials.js';
-import { Playback } from '../client/player/playback.js';
+import { served } from '../client/options.js';
+import { Player } from '../client/player.js';
 import { PublicationChoice } from './choice.js';
 import { Controls } from './controls.js';
+import { serveParent } from './remote.js';
 import { PlayerStats } from './stats.js';
 import { PlayerStatus } from './status.js';
-import { $, $input, parseLocation, setText, show } from '../shared/ui.js';
+import { $, $input, find, parseLocation, setText, show } from '../shared/ui.js';
 
 const PRIVATE = { title: 'This stream is not available.', detail: 'It is private, or the link has expired.' };
 
@@ -42,38 +44,39 @@ let token = '';
 /** @type {import('../client/problem.js').Notice | undefined} why the first credential failed; shown if the others fail too */
 let firstRejection;
 
-const mode = query.get('mode') ?? '';
+const mode = /** @type {const} */ (['webrtc', 'hls']).find((name) => name === query.get('mode'));
 const publication = mode === 'hls' ? '' : query.get('publication') ?? '';
-const player = new Playback({
-  base,
-  room,
-  publication,
-  mode,
-  region: query.get('region') ?? '',
-  token: async () => {
-    token = await access.token();
-    return token;
-  },
-  video,
-  fit: query.get('fit') !== '0',
+const getToken = async () => {
+  token = await access.token();
+  return token;
+};
+const hlsjs = find(document, 'meta[name=hlsjs]', HTMLMetaElement);
+Object.assign(served, { hlsjs: hlsjs.content, integrity: hlsjs.dataset.integrity });
+const player = new Player({
+  server: base, room, token: getToken, video, publication, mode, region: query.get('region') ?? '', fit: query.get('fit') !== '0', autoplay: query.get('autoplay') !== '0',
 });
-const stats = new PlayerStats(player);
-const status = new PlayerStatus(player, stats);
-const controls = new Controls(player, video);
+const { diagnostics } = player;
+let connected = false;
+const stats = new PlayerStats(diagnostics);
+const status = new PlayerStatus(player);
+new Controls(player, video);
 const choice = new PublicationChoice(publication, status, mode === 'hls');
 // Loaded on demand, so that it does not delay the first frame. The player works without it.
 const playerRoom = embedded ? null : import('./room.js').then(({ PlayerRoom }) => new PlayerRoom(base, room, choice), () => null);
 
-/** @param {import('../client/connection.js').Change} change */
-function onState({ state, notice, problem }) {
-  if (state === 'connected' || state === 'waiting') {
+function onState() {
+  const { state, notice, error } = player;
+  const wasConnected = connected;
+  connected = diagnostics.state === 'connected';
+  drawMode();
+  if ((connected && !wasConnected) || state === 'waiting') {
     firstRejection = undefined;
-    onAccepted(problem?.publications ?? [], (problem ?? player).anonymous);
+    onAccepted(error?.publications ?? [], (error ?? diagnostics).anonymous);
   }
-  if (state !== 'refused') return;
-  firstRejection ??= notice;
-  if (access.next(problem)) {
-    player.start();
+  if (state !== 'failed') return;
+  firstRejection ??= notice ?? undefined;
+  if (access.next(error ?? undefined)) {
+    player.play();
     return;
   }
   const refusal = (notice?.askToken ? firstRejection : notice) ?? {};
@@ -89,7 +92,7 @@ function onState({ state, notice, problem }) {
  */
 async function onAccepted(live, anonymous) {
   const inRoom = await playerRoom;
-  if (player.hls && player.state === 'connected') inRoom?.assumeLargeAudience();
+  if (player.protocol === 'hls' && connected) inRoom?.assumeLargeAudience();
   if (!inRoom?.known) choice.update(live.map((name) => ({ publication: name })), '');
   if (anonymous && !token) inRoom?.enterAnonymously();
   else inRoom?.enter(token, live.length > 0);
@@ -102,55 +105,56 @@ function onChoice() {
   else address.searchParams.delete('publication');
   history.replaceState(history.state, '', address);
   drawTitle();
-  player.playWebRTC(choice.selected);
-  controls.setPaused(false);
+  player.selectPublication(choice.selected);
 }
 
 function drawMode() {
-  if (!player.hls && document.activeElement === $('low-latency')) $('pause').focus();
-  show($('mode'), player.hls !== null);
-  show($('low-latency'), player.hls !== null && mode !== 'hls' && 'RTCPeerConnection' in window);
+  const hls = player.protocol === 'hls';
+  if (!hls && document.activeElement === $('low-latency')) $('pause').focus();
+  show($('mode'), hls);
+  show($('low-latency'), hls && mode !== 'hls' && 'RTCPeerConnection' in window);
 }
 
 function drawTitle() {
-  document.title = `${room} · Sluice`;
-  setText($('room-name'), room);
+  const title = player.info.title || room;
+  document.body.classList.toggle('titled', player.info.title !== '');
+  document.title = `${title} · Sluice`;
+  setText($('room-name'), title);
   setText($('room-publication'), choice.selected && ` / ${choice.selected}`);
 }
 
 window.sluice = {
-  session: player.facts,
-  get mode() { return player.hls ? 'hls' : 'webrtc'; },
-  get url() { return player.url; },
-  stats: async () => player.hls?.figures() ?? stats.measure(),
-  raw: async () => [...((await player.webrtc?.pc?.getStats())?.values() ?? [])],
+  session: diagnostics.facts,
+  get mode() { return player.protocol; },
+  get url() { return diagnostics.url; },
+  stats: async () => diagnostics.hls?.figures() ?? diagnostics.measure(),
+  raw: async () => [...((await player.getStats())?.values() ?? [])],
 };
 
-player.addEventListener('state', (event) => onState(/** @type {CustomEvent} */ (event).detail));
-player.addEventListener('viewers', (event) => playerRoom?.then((inRoom) => inRoom?.setViewers(/** @type {CustomEvent<number>} */ (event).detail)));
-player.addEventListener('mode', drawMode);
+player.addEventListener('statechange', onState);
+player.addEventListener('infochange', () => {
+  const { audience } = player.info;
+  drawTitle();
+  if (audience > 0) playerRoom?.then((inRoom) => inRoom?.setViewers(audience));
+});
 choice.addEventListener('change', onChoice);
 $('low-latency').addEventListener('click', onChoice);
 access.addEventListener('renewed', (event) => {
   token = /** @type {CustomEvent<string>} */ (event).detail;
-  if (!controls.paused) player.refresh(token);
+  player.setToken(getToken);
   playerRoom?.then((inRoom) => inRoom?.enter(token, false));
 });
-$('again').addEventListener('click', () => player.start());
+$('again').addEventListener('click', () => player.play());
 $('token-form').addEventListener('submit', async (event) => {
   event.preventDefault();
   const input = $input('token').value;
   $input('token').value = '';
-  if (await access.useInput(input) && !controls.paused) player.start();
+  if (await access.useInput(input) && player.state !== 'paused') player.play();
 });
-// End the session with the page, and restart it if the page returns from the back/forward cache.
-window.addEventListener('pagehide', () => player.stop());
-window.addEventListener('pageshow', (event) => { if (event.persisted && !controls.paused) player.start(); });
 
 drawTitle();
 drawMode();
 document.body.classList.toggle('embedded', embedded);
 document.body.classList.toggle('no-viewers', query.get('viewers') === '0');
 if (query.get('stats') === '1') stats.toggle();
-if (query.get('autoplay') === '0') controls.setPaused(true);
-else player.start();
+if (embedded) serveParent(player, video);

@@ -25,6 +25,7 @@ export class ShareDialog {
       code.value = embedCode(pageLink(base, 'embed', room, options));
       show($('share-with'), typeof navigator.share === 'function');
       dialog.showModal();
+      $('copy-link').focus(); // an autofocus attribute would log an error in a frame
     });
     for (const field of [link, code]) field.addEventListener('focus', () => field.select());
     copyOnClick($('copy-link'), () => link.value);

@@ -3,20 +3,14 @@
  * @module
  */
 import { causeText, layerText } from '../client/layers.js';
-import { received } from '../client/stats.js';
 import { bitrateText, msText, percentText, plainText, sizeText } from '../client/format.js';
 import { $, show, writeRows } from '../shared/ui.js';
 
 const DRAW_MS = 1000;
 
-/** PlayerStats measures a player, and fills the panel while that is open. */
+/** PlayerStats fills the panel from a player's diagnostics while it is open. */
 export class PlayerStats {
   #player;
-  /** @type {RTCStatsReport | null} */
-  #previous = null;
-  /** @type {import('../client/stats.js').Flow | null} */
-  #flow = null;
-  #attempt = 0; // of #previous
   #counted = { at: 0, frames: 0 }; // when the HLS rows were last drawn
 
   /** @param {import('../client/player/playback.js').Playback} player */
@@ -24,20 +18,6 @@ export class PlayerStats {
     this.#player = player;
     $('stats-toggle').addEventListener('click', () => this.toggle());
     setInterval(() => this.#draw(), DRAW_MS);
-  }
-
-  /** @returns {Promise<import('../client/stats.js').Flow | null>} the last result if there is no connection */
-  async measure() {
-    const { webrtc, facts } = this.#player;
-    const pc = webrtc?.pc;
-    if (!pc || pc.connectionState === 'closed') return this.#flow;
-    const attempt = facts.attempts;
-    const report = await pc.getStats().catch(() => null);
-    if (!report || attempt !== facts.attempts) return this.#flow;
-    this.#flow = received(report, attempt === this.#attempt ? this.#previous : null);
-    this.#previous = report;
-    this.#attempt = attempt;
-    return this.#flow;
   }
 
   toggle() {
@@ -83,7 +63,7 @@ export class PlayerStats {
   async #webrtcRows() {
     const player = this.#player;
     player.webrtc?.layers.refresh(); // not awaited: the result is shown next time
-    const flow = await this.measure();
+    const flow = await player.measure();
     const layer = player.layers.current;
     const v = flow?.video;
     const a = flow?.audio;

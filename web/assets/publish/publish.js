@@ -15,19 +15,20 @@ import { Credentials } from '../shared/credentials.js';
 import { InviteDialog, canInvite } from '../shared/invites.js';
 import { demandText, layerName } from '../client/layers.js';
 import { sent } from '../client/stats.js';
-import { bitrateText, msText, percentText, plainText, secondsText, sizeText } from '../client/format.js';
+import { bitrateText, msText, percentText, plainText, sizeText } from '../client/format.js';
 import { endpoint, pageLink } from '../client/links.js';
 import { $, $button, $input, $select, NAME, copyOnClick, find, parseLocation, setText, show, writeRows } from '../shared/ui.js';
 import { newDiagnostics, note } from '../client/connection.js';
-import { Publisher, sendableCodecs } from '../client/publisher/whip.js';
+import { Publisher } from '../client/publisher/index.js';
+import { sendableCodecs } from '../client/publisher/whip.js';
 
 const STATS_MS = 1000;
 const LEVEL_MS = 66;
-const HEALTH_MS = 2000;
 
 const { base, room, query } = parseLocation('publish');
 const credentials = new Credentials(`publish:${room}`);
 const access = new Access(base, room, credentials);
+const getToken = () => access.token();
 const api = new AdminAPI(base, () => credentials.token);
 let lastInput = credentials.token; // the token or password that the current token came from
 const level = new LevelMeter();
@@ -40,7 +41,6 @@ let publisher = null;
 let facts = newDiagnostics();
 let captureGeneration = 0; // identifies the latest capture attempt
 let liveSince = 0;
-let showsDiagnosis = false; // the warning on display is the gateway's diagnosis
 /** @type {{pc: RTCPeerConnection, report: RTCStatsReport} | null} */
 let previous = null;
 
@@ -167,19 +167,6 @@ function showWarning(notice) {
   if (notice) setText($('announce'), [notice.title, notice.detail, notice.next].filter(Boolean).join(' '));
 }
 
-/** Shows the gateway's diagnosis of the published stream, if there is one. */
-async function checkHealth() {
-  const current = publisher;
-  if (document.hidden || current?.state !== 'connected') {
-    showsDiagnosis = false;
-    return;
-  }
-  const notice = await current.diagnose() ?? current.warning ?? null;
-  if (current !== publisher || current.state !== 'connected') return;
-  if (notice || showsDiagnosis) showWarning(notice);
-  showsDiagnosis = notice !== null;
-}
-
 /** @param {Partial<import('../client/problem.js').Notice> | null} notice null shows the preview @param {boolean} [canRetry] shows the retry button */
 function showPlaceholder(notice, canRetry = false) {
   show($('placeholder'), notice !== null);
@@ -190,25 +177,19 @@ function showPlaceholder(notice, canRetry = false) {
   if (notice) setText($('announce'), [notice.title, notice.detail, notice.next].filter(Boolean).join(' '));
 }
 
-/** @param {import('../client/connection.js').Change} change */
-function onState({ state, notice, problem, retryMs = 0 }) {
-  if (state === 'refused' && access.next(problem)) {
-    publisher?.start();
+/** @param {Publisher} current */
+function onState(current) {
+  const { state, notice, error } = current;
+  if (state === 'failed' && access.next(error ?? undefined)) {
+    current.setToken(getToken);
     return;
   }
-  if (state === 'connected') {
+  if (state === 'live') {
     show($('link-note'), Boolean(credentials.token || credentials.invite)); // a room that anyone may publish to is not private
     liveSince ||= Date.now();
-    showWarning(null);
-  } else if (state === 'interrupted') {
-    showWarning({ title: 'The connection is interrupted.', detail: 'Reconnecting.' });
-  } else if (state === 'retrying') {
-    showWarning({ ...notice, next: `${notice?.next ?? ''} Next attempt in ${secondsText(retryMs)}.`.trim() });
-  } else if (state === 'refused') {
-    liveSince = 0;
-    showWarning(notice ?? {});
-  }
-  drawState(state);
+  } else if (state === 'failed') liveSince = 0;
+  drawState(current.diagnostics.state);
+  if (state !== 'connecting') showWarning(notice); // the reason for a retry stays during the attempt
 }
 
 // ---- capture --------------------------------------------------------------------------
@@ -254,7 +235,7 @@ async function useStream(newStream, source) {
   showPlaceholder(newStream.getVideoTracks().length ? null : { title: 'Sound only', detail: 'No picture is sent.' });
   level.listen(newStream);
   applyMutes();
-  await publisher?.replaceTracks(newStream);
+  await publisher?.setStream(newStream);
   for (const track of old?.getTracks() ?? []) track.stop();
   newStream.getVideoTracks()[0]?.addEventListener('ended', onEnded);
   listDevices();
@@ -305,29 +286,27 @@ async function start() {
   }
   const ended = !stream || stream.getTracks().every((track) => track.readyState === 'ended');
   if (ended && !(await recapture())) return;
-  publisher?.stop();
-  publisher = new Publisher({
-    url: endpoint(base, 'whip', room, publicationName()),
-    token: () => access.token(),
+  publisher?.close();
+  const current = new Publisher({
+    server: base,
+    room,
+    publication: publicationName(),
+    token: getToken,
     stream: /** @type {MediaStream} */ (stream),
-    sending: {
-      codec: $select('codec').value,
-      preferredCodec: 'H264', // HLS carries it without transcoding
-      maxBitrate: Number($select('bitrate').value) * 1000,
-      maxFramerate: captureOptions().fps,
-      simulcast: $input('simulcast').checked,
-      stereo: captureOptions().source === 'screen',
-    },
+    codec: $select('codec').value,
+    maxBitrate: Number($select('bitrate').value) * 1000,
+    maxFramerate: captureOptions().fps,
+    simulcast: $input('simulcast').checked,
+    stereo: captureOptions().source === 'screen',
   });
-  facts = publisher.facts;
+  publisher = current;
+  facts = current.diagnostics.facts;
   window.sluice.session = facts;
-  const current = publisher;
-  publisher.addEventListener('state', (event) => { if (current === publisher) onState(/** @type {CustomEvent} */ (event).detail); });
-  publisher.start();
+  current.addEventListener('statechange', () => onState(current));
 }
 
 function stop() {
-  publisher?.stop();
+  publisher?.close();
   publisher = null;
   liveSince = 0;
   showWarning(null);
@@ -339,7 +318,7 @@ function stop() {
 
 /** @returns {Promise<import('../client/stats.js').SentFlow | null>} */
 async function measure() {
-  const pc = publisher?.pc;
+  const pc = publisher?.diagnostics.pc;
   if (!pc || pc.connectionState === 'closed') return null;
   const report = await pc.getStats().catch(() => null);
   if (!report) return null;
@@ -363,7 +342,7 @@ async function drawStats() {
     ['Frame rate', v?.fps ? `${Math.round(v.fps)} fps` : '–'],
     ['Video', v ? `${plainText(v.codec)}, ${bitrateText(v.bitrate)}` : '–'],
     ['Layers', plainText(v?.layers.filter((l) => l.active).map(layerName).join(', '))],
-    ['Viewers need', demandText(publisher?.demand ?? null, v?.layers ?? [])],
+    ['Viewers need', demandText(publisher?.diagnostics.demand ?? null, v?.layers ?? [])],
     ['Sound', a ? `${plainText(a.codec)}, ${bitrateText(a.bitrate)}` : '–'],
     ['Round trip', msText(flow?.rttMs)],
     ['Loss reported', percentText(v?.loss ?? a?.loss)],
@@ -408,13 +387,11 @@ function addListeners() {
     });
   }
   for (const id of ['camera', 'microphone', 'size', 'fps', 'source']) $(id).addEventListener('change', onSettings);
-  $('bitrate').addEventListener('change', () => publisher?.setBitrate(Number($select('bitrate').value) * 1000).catch(() => {})); // the next session uses the new value anyway
+  $('bitrate').addEventListener('change', () => publisher?.setMaxBitrate(Number($select('bitrate').value) * 1000).catch(() => {})); // the next session uses the new value anyway
   $('publication').addEventListener('input', drawLink);
   copyOnClick($('copy-link'), playLink);
   $('invite').addEventListener('click', () => new InviteDialog({ api, base, room, pages: ['play', 'embed'], viewOnly: true, publication: publicationName() }).open());
-  access.addEventListener('renewed', (event) => publisher?.refresh(/** @type {CustomEvent<string>} */ (event).detail));
-  // End the session with the page. The browser releases the camera.
-  window.addEventListener('pagehide', () => publisher?.stop());
+  access.addEventListener('renewed', () => { if (publisher?.state !== 'failed') publisher?.setToken(getToken); });
   window.addEventListener('pageshow', (event) => { if (event.persisted) stop(); });
   navigator.mediaDevices?.addEventListener?.('devicechange', listDevices);
 }
@@ -435,7 +412,7 @@ window.sluice = {
   session: facts,
   url: endpoint(base, 'whip', room, publicationName()),
   stats: measure,
-  raw: async () => [...((await publisher?.pc?.getStats())?.values() ?? [])],
+  raw: async () => [...((await publisher?.getStats())?.values() ?? [])],
 };
 
 document.title = `Publish ${room} · Sluice`;
@@ -448,6 +425,5 @@ drawState('idle');
 drawStats();
 setInterval(drawStats, STATS_MS);
 setInterval(drawLevel, LEVEL_MS);
-setInterval(checkHealth, HEALTH_MS);
 await onSettings();
 if (query.get('auto') === '1') start();

@@ -1,5 +1,6 @@
 /**
- * Loads hls.js from the source that the page names: the gateway, another host, or none.
+ * Loads hls.js from the source that the gateway names: itself, another host, or none. The npm package replaces this
+ * module with web/npm/hlslibrary.js.
  * @module
  */
 /** @import { Notice } from '../problem.js' */
@@ -8,6 +9,7 @@
  * @property {typeof import('hls.js').default} [library]
  * @property {Notice & {transient: boolean}} [failure]
  */
+import { served } from '../options.js';
 
 const TIMEOUT_MS = 5000; // a blocked host may never respond
 const TITLE = 'The HLS player is not available.';
@@ -18,8 +20,7 @@ let failures = 0;
 
 /** @returns {Promise<Loaded>} a later call tries again after a failure */
 export function loadLibrary() {
-  const meta = document.querySelector('meta[name=hlsjs]');
-  const source = meta?.getAttribute('content') ?? 'embedded'; // the page may come from an older node
+  const source = served.hlsjs;
   if (source === 'off') {
     const next = 'Ask its operator to set “--hlsjs-url”, or use a browser that plays HLS by itself.';
     return Promise.resolve({ failure: { title: TITLE, detail: 'The gateway does not provide hls.js.', next, transient: false } });
@@ -36,7 +37,7 @@ export function loadLibrary() {
   loading ??= new Promise((resolve) => {
     // A slow request continues, and serves the next call.
     const timer = embedded ? 0 : setTimeout(resolve, TIMEOUT_MS, { failure });
-    (embedded ? import(url.href) : importVerified(url.href, meta?.getAttribute('data-integrity') ?? '')).then((module) => {
+    (embedded ? import(url.href) : importVerified(url.href, served.integrity)).then((module) => {
       loading = Promise.resolve({ library: module.default ?? window.Hls }); // hls.min.js of the npm package exports nothing
       resolve(loading);
     }, () => {

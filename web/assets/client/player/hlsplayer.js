@@ -72,7 +72,6 @@ export class HLSPlayer extends EventTarget {
     this.#video = video;
     this.#facts = facts;
     this.#fit = fit;
-    window.addEventListener('online', () => this.#wake());
   }
 
   /** Whether the viewer was admitted only because the room is public. */
@@ -92,6 +91,7 @@ export class HLSPlayer extends EventTarget {
       return;
     }
     this.#running = new AbortController();
+    window.addEventListener('online', () => this.#wake(), { signal: this.#running.signal });
     this.#run(this.#running.signal);
   }
 
@@ -145,6 +145,7 @@ export class HLSPlayer extends EventTarget {
       const { refused, waiting, notice, problem, afterMs } = await this.#attempt(signal).catch((error) => this.#classify(error));
       if (signal.aborted) return;
       if (refused) {
+        this.#running?.abort();
         this.#running = null;
         this.#setState('refused', { notice, problem });
         return;

@@ -8,6 +8,7 @@ import { engineFor, fetchIndex, indexURL } from './hlsindex.js';
 import { HLSPlayer } from './hlsplayer.js';
 import { asProblem } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
+import { received } from '../stats.js';
 import { endpoint } from '../links.js';
 import { Player } from './whep.js';
 
@@ -32,7 +33,7 @@ export function fallbackReason({ state, problem }, neverConnected) {
 
 /**
  * Playback passes on the events "state", "media", "frame" and "viewers" of the player in use. It also fires "layers" when
- * that player's layers change, and "mode" when the other player takes over.
+ * that player's layers change.
  */
 export class Playback extends EventTarget {
   #video;
@@ -51,6 +52,11 @@ export class Playback extends EventTarget {
   #nextCheckAt = 0;
   /** @type {import('../problem.js').Problem | undefined} that of the latest change of state */
   #problem;
+  /** @type {RTCStatsReport | null} */
+  #previous = null;
+  /** @type {import('../stats.js').Flow | null} */
+  #flow = null;
+  #attempt = 0; // of #previous
   /** Why HLS is playing, or '' if it is not or was asked for. */
   reason = '';
 
@@ -117,6 +123,26 @@ export class Playback extends EventTarget {
 
   stop() {
     this.#active.stop();
+  }
+
+  /** Stops, and releases the video element. */
+  close() {
+    this.stop();
+    this.#webrtc.detach();
+  }
+
+  /** @returns {Promise<import('../stats.js').Flow | null>} the last result if there is no connection */
+  async measure() {
+    const { webrtc, facts } = this;
+    const pc = webrtc?.pc;
+    if (!pc || pc.connectionState === 'closed') return this.#flow;
+    const attempt = facts.attempts;
+    const report = await pc.getStats().catch(() => null);
+    if (!report || attempt !== facts.attempts) return this.#flow;
+    this.#flow = received(report, attempt === this.#attempt ? this.#previous : null);
+    this.#previous = report;
+    this.#attempt = attempt;
+    return this.#flow;
   }
 
   /** @param {string} token a renewed one */
@@ -226,7 +252,6 @@ export class Playback extends EventTarget {
     this.#active = player;
     this.reason = reason;
     note(this.facts, 'mode', this.hls ? `hls: ${reason}` : 'webrtc');
-    this.#fire('mode');
     this.#fire('layers');
   }
 

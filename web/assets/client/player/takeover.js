@@ -27,6 +27,24 @@ export function decide(oldTimestamp, newTimestamp, frame, waitedMs) {
 }
 
 /**
+ * Inserts the cover without moving anything else. A style sheet that already stacks the two is left to do so.
+ * @param {HTMLVideoElement} video @param {HTMLVideoElement} cover
+ */
+export function placeOver(video, cover) {
+  const box = (/** @type {HTMLElement} */ element) => JSON.stringify(element.getBoundingClientRect());
+  video.after(cover);
+  if (box(cover) === box(video)) return;
+  cover.style.position = 'absolute';
+  const { position, width, height, boxSizing, padding, border, borderRadius, objectFit, transform, zIndex } = getComputedStyle(video);
+  Object.assign(cover.style, {
+    position: position === 'fixed' ? position : 'absolute', inset: '0 auto auto 0', margin: '0', pointerEvents: 'none',
+    width, height, boxSizing, padding, border, borderRadius, objectFit, transform, zIndex,
+  });
+  const [want, got] = [video.getBoundingClientRect(), cover.getBoundingClientRect()];
+  Object.assign(cover.style, { left: `${want.left - got.left}px`, top: `${want.top - got.top}px` });
+}
+
+/**
  * @param {HTMLVideoElement} video shows the old session
  * @param {MediaStream} stream of the new session
  * @param {object} options
@@ -43,7 +61,7 @@ export function decide(oldTimestamp, newTimestamp, frame, waitedMs) {
  */
 export function takeOver(video, stream, { rtpOffset, oldGone, paused, signal, onFrame, onSwap, onEnd }) {
   const cover = /** @type {HTMLVideoElement} */ (video.cloneNode(false));
-  for (const name of ['id', 'aria-label', 'autoplay']) cover.removeAttribute(name);
+  for (const name of ['id', 'aria-label', 'autoplay', 'controls', 'poster']) cover.removeAttribute(name);
   cover.setAttribute('aria-hidden', 'true');
   cover.classList.add('cover');
   cover.style.setProperty('opacity', '0', 'important');
@@ -51,7 +69,7 @@ export function takeOver(video, stream, { rtpOffset, oldGone, paused, signal, on
   cover.muted = true;
   cover.volume = video.volume;
   cover.srcObject = stream;
-  video.after(cover);
+  placeOver(video, cover);
   const remove = () => {
     cover.srcObject = null;
     cover.remove();

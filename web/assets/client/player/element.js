@@ -1,0 +1,145 @@
+/**
+ * The element <sluice-player>: a Player with the browser's own controls, the room's poster and the player's notices.
+ * @module
+ */
+/** @import * as Public from '../../../types/sluice.js' */
+import { Player } from './index.js';
+
+/** A change of one of these attributes needs a new Player. */
+const SOURCE = ['server', 'room', 'publication', 'mode', 'region'];
+const STYLE = `
+:host { display: block; position: relative; aspect-ratio: 16 / 9; overflow: hidden; background: #000; color: #fff; font: 15px/1.4 system-ui, sans-serif; }
+:host([hidden]), [hidden] { display: none; }
+video, img { position: absolute; inset: 0; width: 100%; height: 100%; object-fit: contain; }
+img { background: #000; pointer-events: none; }
+div { position: absolute; inset: 0; display: grid; place-content: center; justify-items: center; gap: 12px; padding: 16px; pointer-events: none; }
+p { margin: 0; max-width: 30em; padding: 10px 16px; border-radius: 10px; background: rgb(0 0 0 / 75%); text-align: center; white-space: pre-line; }
+p::first-line { font-weight: 600; }
+p:empty { position: absolute; padding: 0; }
+button { padding: 12px 24px; border: 0; border-radius: 99px; background: #fff; color: #12181d; font: inherit; font-weight: 600; cursor: pointer; pointer-events: auto; }
+button:focus-visible { outline: 2px solid #fff; outline-offset: 2px; }`;
+
+/** @template {keyof HTMLElementTagNameMap} Tag @param {Tag} tag @param {string} name */
+function createPart(tag, name) {
+  const element = document.createElement(tag);
+  element.part.add(name);
+  return element;
+}
+
+// Frameworks also import the client on the server, which has no DOM.
+const Base = globalThis.HTMLElement ?? Object;
+
+/** PlayerElement has a Player while it is in a document and names a room. */
+export class PlayerElement extends Base {
+  static observedAttributes = [...SOURCE, 'token', 'poster', 'muted', 'nocontrols'];
+  #video = createPart('video', 'video');
+  #poster = createPart('img', 'poster');
+  #notice = createPart('p', 'notice');
+  #button = createPart('button', 'button');
+  /** @type {Player | null} */
+  #player = null;
+  #source = ''; // the attributes of #player
+  /** @type {Public.Token} */
+  #token = '';
+  #invalid = ''; // why the attributes allow no Player
+  #audioBlocked = false;
+
+  constructor() {
+    super();
+    const [root, sheet, overlay] = [this.attachShadow({ mode: 'open' }), new CSSStyleSheet(), document.createElement('div')];
+    sheet.replaceSync(STYLE); // a Content-Security-Policy may forbid a style element
+    root.adoptedStyleSheets = [sheet];
+    overlay.append(this.#notice, this.#button);
+    root.append(this.#video, this.#poster, overlay);
+    Object.assign(this.#poster, { alt: '', referrerPolicy: 'no-referrer', onload: () => this.#draw() });
+    this.#notice.setAttribute('role', 'status');
+    this.#video.addEventListener('volumechange', () => this.#draw());
+    this.#button.addEventListener('click', () => {
+      if (this.#audioBlocked) this.#video.muted = false;
+      this.#player?.play();
+    });
+    if (Object.hasOwn(this, 'token')) { // it was set before the element was defined
+      this.#token = this.token;
+      Reflect.deleteProperty(this, 'token');
+    }
+  }
+
+  get player() {
+    return this.#player;
+  }
+
+  get video() {
+    return this.#video;
+  }
+
+  get token() {
+    return this.#token;
+  }
+
+  set token(token) {
+    this.#token = token ?? '';
+    this.#update(true);
+  }
+
+  connectedCallback() {
+    this.#update();
+  }
+
+  disconnectedCallback() {
+    this.#update();
+  }
+
+  /** @param {string} name @param {string | null} _old @param {string | null} value */
+  attributeChangedCallback(name, _old, value) {
+    if (name === 'muted') this.#video.muted = value !== null;
+    else if (name === 'token') this.token = value ?? '';
+    else this.#update();
+  }
+
+  async #update(newToken = false) {
+    await null; // so that several changes open one session, and a move within the document none
+    const options = Object.fromEntries(SOURCE.map((name) => [name, this.getAttribute(name) || undefined]));
+    const source = this.isConnected && options.room ? JSON.stringify(options) : '';
+    if (source !== this.#source) {
+      this.#player?.close();
+      [this.#source, this.#player, this.#invalid] = [source, null, ''];
+      if (source) this.#open(options);
+    } else if (newToken) this.#player?.setToken(this.#token);
+    this.#draw();
+  }
+
+  /** @param {object} options */
+  #open(options) {
+    try {
+      this.#player = new Player({ room: '', ...options, token: this.#token, video: this.#video, autoplay: !this.hasAttribute('noautoplay') });
+    } catch (error) {
+      this.#invalid = /** @type {Error} */ (error).message;
+      return;
+    }
+    for (const type of ['statechange', 'layerschange', 'infochange', 'audioblocked']) {
+      this.#player.addEventListener(type, () => {
+        this.#audioBlocked ||= type === 'audioblocked';
+        this.#draw();
+        this.dispatchEvent(new Event(type));
+      });
+    }
+  }
+
+  #draw() {
+    const { state = 'closed', notice, info } = this.#player ?? {};
+    const controls = !this.hasAttribute('nocontrols');
+    const hasPicture = ['playing', 'stalled', 'reconnecting'].includes(state);
+    const poster = this.getAttribute('poster') ?? info?.poster;
+    if (poster && poster !== this.#poster.getAttribute('src')) this.#poster.src = poster;
+    this.#poster.hidden = !poster || !this.#poster.naturalWidth || hasPicture || state === 'audio-only'; // it would cover the controls
+    this.#video.controls = controls && (hasPicture || state === 'audio-only');
+    this.#video.ariaLabel = info?.title || 'Live stream';
+    const text = this.#invalid || [notice?.title, notice?.detail].filter(Boolean).join('\n');
+    if (text !== this.#notice.textContent) this.#notice.textContent = text;
+    this.#audioBlocked &&= this.#video.muted;
+    /** @type {Record<string, string>} */
+    const actions = { paused: 'Play', failed: 'Try again' };
+    this.#button.textContent = actions[state] ?? (this.#audioBlocked && this.#video.controls ? 'Tap for sound' : '');
+    this.#button.hidden = !controls || !this.#button.textContent;
+  }
+}

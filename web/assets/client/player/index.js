@@ -1,0 +1,221 @@
+/**
+ * The public player. web/types/sluice.d.ts documents its members.
+ * @module
+ */
+/** @import * as Public from '../../../types/sluice.js' */
+import { SOURCE, menuName } from '../layers.js';
+import { checkName, serverURL } from '../options.js';
+import { TokenSource } from '../tokensource.js';
+import { InfoReader } from './info.js';
+import { Monitor } from './monitor.js';
+import { Playback } from './playback.js';
+
+/** The state of each phase that is not "connecting". @type {Record<string, Public.PlayerState>} */
+const STATES = { playing: 'playing', stalled: 'stalled', waiting: 'waiting', interrupted: 'reconnecting', retrying: 'reconnecting', refused: 'failed' };
+
+/** Player plays a room in a video element, and follows that element's own controls. */
+export class Player extends EventTarget {
+  #video;
+  #mode;
+  #tokens;
+  #playback;
+  #monitor;
+  #reader;
+  #paused;
+  #closed = new AbortController();
+  /** @type {Public.StreamInfo} */
+  #info = { title: '', poster: '', audience: 0 };
+
+  /** @param {Public.PlayerOptions} options */
+  constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', fit = true, autoplay = true }) {
+    super();
+    const base = serverURL(server);
+    checkName('room', room);
+    if (video?.localName !== 'video') throw new TypeError('sluice: "video" must be a video element');
+    if (!['auto', 'webrtc', 'hls'].includes(mode)) throw new TypeError(`sluice: "mode" must be auto, webrtc or hls, not "${mode}"`);
+    checkPublication(publication, mode);
+    video.playsInline = true;
+    this.#video = video;
+    this.#mode = mode;
+    this.#paused = !autoplay;
+    this.#tokens = new TokenSource(token, (renewed) => { if (!this.#paused) this.#playback.refresh(renewed); });
+    this.#playback = new Playback({ base, room, publication, mode, region, token: () => this.#tokens.get(), video, fit });
+    this.#reader = new InfoReader(base, room);
+    this.#followPlayback();
+    this.#monitor = new Monitor(this.#playback, () => this.#fire('statechange'), this.#closed.signal);
+    this.#followBrowser();
+    queueMicrotask(() => this.#begin()); // after the caller has added its listeners
+  }
+
+  /** @returns {Public.PlayerState} */
+  get state() {
+    if (this.#closed.signal.aborted) return 'closed';
+    if (this.#paused) return 'paused';
+    return this.#monitor.soundOnly ? 'audio-only' : STATES[this.#monitor.phase] ?? 'connecting';
+  }
+
+  get notice() {
+    return this.#monitor.notice;
+  }
+
+  get error() {
+    return this.#monitor.problem;
+  }
+
+  get protocol() {
+    return this.#playback.hls ? 'hls' : 'webrtc';
+  }
+
+  get info() {
+    return this.#info;
+  }
+
+  /** @returns {Public.Layer[]} */
+  get layers() {
+    const { announced, current, chosen } = this.#playback.layers;
+    const rid = current ? current.rid || SOURCE : '';
+    const selected = chosen || (current?.auto === false ? rid : '');
+    return announced.map((layer) => ({
+      id: layer.rid,
+      label: menuName(layer, announced),
+      width: layer.width ?? 0,
+      height: layer.height ?? 0,
+      available: layer.active,
+      playing: layer.rid === rid && !current?.paused,
+      selected: layer.rid === selected,
+    }));
+  }
+
+  get diagnostics() {
+    return this.#playback;
+  }
+
+  play() {
+    if (this.#closed.signal.aborted) return;
+    this.#paused = false;
+    this.#playback.start();
+    if (this.#isConnected() && this.#video.paused) this.#playElement();
+  }
+
+  pause() {
+    if (this.#paused) return;
+    this.#paused = true;
+    this.#playback.stop(); // first, because a canceled takeover plays the element
+    this.#video.pause();
+  }
+
+  /** @param {string} id */
+  selectLayer(id) {
+    if (id !== '' && !this.layers.some((layer) => layer.id === id)) throw new RangeError(`sluice: the stream has no layer "${id}"`);
+    this.#playback.layers.choose(id);
+  }
+
+  /** @param {string} publication */
+  selectPublication(publication) {
+    checkPublication(publication, this.#mode);
+    if (this.#closed.signal.aborted) return;
+    this.#paused = false;
+    if (this.#mode === 'hls') this.play();
+    else this.#playback.playWebRTC(publication);
+  }
+
+  /** @param {Public.Token} token */
+  setToken(token) {
+    this.#tokens.set(token);
+    if (this.state === 'failed') this.play();
+    else if (!this.#paused) this.#tokens.renew();
+  }
+
+  async getStats() {
+    return await this.#playback.webrtc?.pc?.getStats().catch(() => null) ?? null;
+  }
+
+  close() {
+    if (this.#closed.signal.aborted) return;
+    this.#paused = true;
+    this.#closed.abort();
+    this.#playback.close();
+    this.dispatchEvent(new Event('statechange'));
+  }
+
+  #begin() {
+    if (this.#closed.signal.aborted) return;
+    if (!this.#paused) {
+      this.play();
+      return;
+    }
+    this.#playback.stop();
+    this.#tokens.get().then((token) => this.#readInfo(token), () => {}); // play() will report the failure
+  }
+
+  #isConnected() {
+    return this.#playback.state === 'connected' || this.#playback.state === 'interrupted';
+  }
+
+  #followPlayback() {
+    const playback = this.#playback;
+    playback.addEventListener('media', () => this.#playElement());
+    playback.addEventListener('layers', () => this.#fire('layerschange'));
+    playback.addEventListener('viewers', (event) => this.#setInfo({ audience: /** @type {CustomEvent<number>} */ (event).detail }));
+    playback.addEventListener('state', () => {
+      const { state } = playback;
+      if (state === 'stopped' || state === 'refused') this.#tokens.stop();
+      if (!this.#isConnected()) this.#setInfo({ audience: 0 });
+      if (state === 'connected') this.#reader.expire();
+      if (state === 'connected' || state === 'waiting') this.#readInfo(); // the gateway has accepted the token
+    });
+  }
+
+  #followBrowser() {
+    const [video, playback, listening] = [this.#video, this.#playback, { signal: this.#closed.signal }];
+    video.addEventListener('play', () => { if (!video.paused && this.#paused) this.play(); }, listening);
+    video.addEventListener('pause', () => {
+      // The element also pauses when a session ends, and while a takeover waits for the new session.
+      const live = video.srcObject ? /** @type {MediaStream} */ (video.srcObject).active : playback.hls && video.readyState > 0 && !video.ended;
+      if (video.paused && video.isConnected && live && playback.state === 'connected' && !playback.webrtc?.moving) this.pause();
+    }, listening);
+    video.addEventListener('timeupdate', () => { if (playback.hls && this.#isConnected() && !document.hidden) this.#readInfo(); }, listening);
+    // End the session with the page, and restart it if the page returns from the back/forward cache.
+    window.addEventListener('pagehide', () => playback.stop(), listening);
+    window.addEventListener('pageshow', (event) => { if (event.persisted && !this.#paused) this.play(); }, listening);
+  }
+
+  /** Plays the element, muted if the browser requires a user gesture for audio. */
+  async #playElement() {
+    const video = this.#video;
+    if (this.#paused) return;
+    try {
+      await video.play();
+    } catch (error) {
+      if (/** @type {DOMException} */ (error).name !== 'NotAllowedError' || video.muted || this.#paused) return;
+      video.muted = true;
+      this.#fire('audioblocked');
+      await video.play().catch(() => {}); // only a gesture can start it
+    }
+  }
+
+  async #readInfo(token = this.#tokens.current) {
+    const info = await this.#reader.read(token);
+    // A WebRTC session has events with a newer count.
+    if (info) this.#setInfo(this.#playback.hls && this.#isConnected() ? info : { title: info.title, poster: info.poster });
+  }
+
+  /** @param {Partial<Public.StreamInfo>} change */
+  #setInfo(change) {
+    const info = { ...this.#info, ...change };
+    if (JSON.stringify(info) === JSON.stringify(this.#info)) return;
+    this.#info = info;
+    this.#fire('infochange');
+  }
+
+  /** @param {keyof Public.PlayerEvents} type */
+  #fire(type) {
+    if (!this.#closed.signal.aborted) this.dispatchEvent(new Event(type));
+  }
+}
+
+/** @param {string} publication @param {string} mode */
+function checkPublication(publication, mode) {
+  if (typeof publication !== 'string') throw new TypeError('sluice: "publication" must be a string'); // the gateway checks the name
+  if (publication && mode === 'hls') throw new TypeError('sluice: "publication" needs WebRTC, because HLS carries only the program');
+}

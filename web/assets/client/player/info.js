@@ -1,0 +1,41 @@
+/**
+ * A room's title, poster and audience.
+ * @module
+ */
+import { fetchWithToken } from '../token.js';
+
+const TIMEOUT_MS = 8000;
+const INTERVAL_MS = 15000;
+const PER_VIEWER_MS = 50; // no CDN absorbs these requests, so an audience of any size repeats at most 20 a second
+
+/** InfoReader reads a room's description, at a limited rate. */
+export class InfoReader {
+  #url;
+  #nextAt = 0;
+
+  /** @param {string} base @param {string} room */
+  constructor(base, room) {
+    this.#url = `${base}v1/rooms/${encodeURIComponent(room)}/info`;
+  }
+
+  /** Allows the next read at once. */
+  expire() {
+    this.#nextAt = 0;
+  }
+
+  /** @param {string} token @returns {Promise<import('../../../types/sluice.js').StreamInfo | null>} null if it is too early, or on any failure */
+  async read(token) {
+    if (performance.now() < this.#nextAt) return null;
+    this.#nextAt = performance.now() + INTERVAL_MS;
+    try {
+      const response = await fetchWithToken(this.#url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), credentials: 'omit', referrerPolicy: 'no-referrer' });
+      if (response.status >= 400 && response.status < 500) this.#nextAt = Infinity; // the gateway limits failed requests
+      if (!response.ok) return null;
+      const { title = '', poster = '', audience = 0 } = await response.json();
+      this.#nextAt += audience * PER_VIEWER_MS;
+      return { title, poster, audience };
+    } catch {
+      return null;
+    }
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Finds out whether a player shows video, and why not.
+ * @module
+ */
+/** @import { Notice, Problem } from '../problem.js' */
+import { withRetry } from '../format.js';
+import { PAUSED } from '../layers.js';
+import { rejectedKinds } from '../sdp.js';
+import { SOUND_ONLY, noticeForMissingVideo } from '../stats.js';
+
+const FIRST_FRAME_TIMEOUT_MS = 3000; // explain why there is no video this long after connecting
+const EXPLAIN_MS = 2000;
+const POLL_MS = 1000;
+const STALL_POLLS = 2; // polls without a packet after which the stream counts as stalled
+
+const CONNECTING = { title: 'Connecting', detail: '', next: '' };
+const LOADING = { title: 'Waiting for the picture', detail: '', next: '' };
+const STALLED = {
+  title: 'The picture has stopped.',
+  detail: 'The publisher has stopped, or has lost its connection.',
+  next: 'Playback resumes when the publisher is back.',
+};
+const BUFFERING = { title: STALLED.title, detail: 'The publisher has stopped, or your connection is too slow.', next: 'Playback resumes automatically.' };
+
+/**
+ * Monitor follows a Playback. The phase is one of idle, connecting, connected, playing, paused (the gateway sends only
+ * audio), stalled, interrupted, waiting, retrying, refused and stopped.
+ */
+export class Monitor {
+  #player;
+  #onChange;
+  #explainTimer = 0;
+  /** The packet counts at the last poll, and the number of polls for which they have not changed. */
+  #last = { packets: -1, videoPackets: -1 };
+  #pollsWithoutMedia = 0;
+  #pollsWithoutVideo = 0;
+  #diagnosing = false;
+  phase = 'idle';
+  soundOnly = false;
+  /** @type {Notice | null} */
+  notice = null;
+  /** @type {Problem | null} */
+  problem = null;
+
+  /** @param {import('./playback.js').Playback} player @param {() => void} onChange @param {AbortSignal} signal ends the polling */
+  constructor(player, onChange, signal) {
+    this.#player = player;
+    this.#onChange = onChange;
+    player.addEventListener('state', (event) => this.#onState(/** @type {CustomEvent} */ (event).detail));
+    player.addEventListener('frame', () => { if (player.state === 'connected') this.#onConnected(); });
+    player.addEventListener('layers', () => {
+      if (player.state === 'connected' && player.layers.paused !== (this.phase === 'paused')) this.#onConnected();
+    });
+    const timer = setInterval(() => this.#detectStall(), POLL_MS);
+    signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  /** @param {string} phase @param {Notice | null} [notice] @param {{soundOnly?: boolean, problem?: Problem | null}} [more] */
+  #set(phase, notice = null, { soundOnly = false, problem = null } = {}) {
+    if (problem === this.problem && JSON.stringify([phase, notice, soundOnly]) === JSON.stringify([this.phase, this.notice, this.soundOnly])) return;
+    Object.assign(this, { phase, notice, soundOnly, problem });
+    this.#player.facts.state = phase;
+    this.#onChange();
+  }
+
+  /** @param {import('../connection.js').Change} change */
+  #onState({ state, notice, problem, retryMs = 0 }) {
+    clearTimeout(this.#explainTimer);
+    if (state === 'connected') this.#onConnected();
+    else if (state !== 'connecting') this.#set(state, notice && state === 'retrying' ? withRetry(notice, retryMs) : notice, { problem });
+    else if (this.phase !== 'waiting') this.#set(state, CONNECTING); // polling for a publisher must not flicker
+  }
+
+  #onConnected() {
+    clearTimeout(this.#explainTimer);
+    if (this.#player.layers.paused) this.#set('paused', PAUSED, { soundOnly: true });
+    else if (this.#player.hls?.soundOnly) this.#set('connected', SOUND_ONLY, { soundOnly: true });
+    else if (this.#player.facts.firstFrameMs === null) {
+      this.#set('connected', LOADING);
+      this.#explainTimer = window.setTimeout(() => this.#explainMissingVideo(), FIRST_FRAME_TIMEOUT_MS);
+    } else this.#set('playing');
+  }
+
+  /** Shows why there is no video, and repeats until the first frame arrives. */
+  async #explainMissingVideo() {
+    const player = this.#player;
+    const missing = () => player.state === 'connected' && player.facts.firstFrameMs === null && !player.layers.paused;
+    if (!missing() || player.hls) return;
+    const flow = await this.#player.measure();
+    const diagnosis = await player.diagnose(); // the gateway also sees the publisher's side
+    if (flow && missing() && !player.hls) {
+      const soundOnly = (flow.audio?.packets ?? 0) > 0 && (flow.video?.packets ?? 0) === 0;
+      this.#set('connected', diagnosis ?? noticeForMissingVideo(flow, rejectedKinds(player.webrtc?.answer ?? '')), { soundOnly });
+    }
+    this.#explainTimer = window.setTimeout(() => this.#explainMissingVideo(), EXPLAIN_MS);
+  }
+
+  /** Reports whether the session is connected and has shown video. */
+  #hasPlayed() {
+    return this.#player.state === 'connected' && (this.phase === 'playing' || this.phase === 'stalled');
+  }
+
+  /**
+   * Detects stalled media. The publisher may be gone while the session is healthy, and a frozen frame must not be
+   * labelled live.
+   */
+  async #detectStall() {
+    const phase = this.phase;
+    if (!this.#hasPlayed()) {
+      this.#pollsWithoutMedia = this.#pollsWithoutVideo = 0;
+      return;
+    }
+    const { packets, videoPackets } = await this.#progress();
+    this.#pollsWithoutVideo = videoPackets === this.#last.videoPackets ? this.#pollsWithoutVideo + 1 : 0;
+    this.#pollsWithoutMedia = packets === this.#last.packets ? this.#pollsWithoutMedia + 1 : 0;
+    this.#last = { packets, videoPackets };
+    if (this.#player.state !== 'connected' || this.phase !== phase) return;
+    if (this.#pollsWithoutMedia >= STALL_POLLS && phase === 'playing') this.#set('stalled', this.#player.hls ? BUFFERING : STALLED);
+    else if (this.#pollsWithoutVideo === 0 && phase === 'stalled') this.#set('playing');
+    if (this.#pollsWithoutVideo >= STALL_POLLS && this.#pollsWithoutVideo % STALL_POLLS === 0) await this.#explainStall();
+  }
+
+  /** Returns counts that grow while media arrives. HLS has no packets, so the playback position stands in for them. */
+  async #progress() {
+    const position = this.#player.hls?.figures().position;
+    if (position !== undefined) return { packets: position, videoPackets: position };
+    const flow = await this.#player.measure();
+    const videoPackets = flow?.video?.packets ?? 0;
+    return { packets: videoPackets + (flow?.audio?.packets ?? 0), videoPackets };
+  }
+
+  /** Shows the gateway's diagnosis of stalled video, even if audio continues. */
+  async #explainStall() {
+    if (this.#diagnosing) return;
+    this.#diagnosing = true;
+    const notice = await this.#player.diagnose();
+    this.#diagnosing = false;
+    if (notice && this.#pollsWithoutVideo > 0 && this.#hasPlayed()) this.#set('stalled', notice, { soundOnly: this.#pollsWithoutMedia === 0 });
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The "token" option of the player and the publisher.
+ * @module
+ */
+/** @import { Token } from '../../types/sluice.js' */
+import { Problem } from './problem.js';
+
+const TIMEOUT_MS = 20000;
+const REUSE_MS = 60000; // a player that waits for a stream connects every few seconds
+const MIN_RENEW_MS = 1000;
+const MAX_RENEW_MS = 86400000;
+
+/** @param {string} token @returns {number} the milliseconds that a new JWT has left, or 0 for any other token */
+export function lifetimeOf(token, now = Date.now()) {
+  try {
+    const { exp, iat } = JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/')));
+    const estimates = [exp * 1000 - now, (exp - iat) * 1000].filter((ms) => ms > 0); // this device's clock may be wrong
+    return estimates.length > 0 ? Math.min(...estimates) : 0;
+  } catch {
+    return 0;
+  }
+}
+
+/** TokenSource asks the application for tokens, and for the next one halfway through a JWT's lifetime. */
+export class TokenSource {
+  /** @type {Token} */
+  #source = '';
+  #onRenewed;
+  #generation = 0;
+  #timer = 0;
+  #expiresAt = 0;
+  #reuseUntil = 0;
+  /** The latest token. */
+  current = '';
+
+  /** @param {Token} source @param {(token: string) => void} onRenewed passes a token to the open sessions */
+  constructor(source, onRenewed) {
+    this.#onRenewed = onRenewed;
+    this.set(source);
+  }
+
+  /** @param {Token} source */
+  set(source) {
+    if (typeof source !== 'string' && typeof source !== 'function') throw new TypeError('sluice: "token" must be a string or a function');
+    this.stop();
+    this.#source = source;
+  }
+
+  /** @returns {Promise<string>} the token for a new session @throws {Problem} */
+  async get() {
+    if (Date.now() < this.#reuseUntil) return this.current;
+    const generation = this.#generation;
+    const token = await ask(this.#source);
+    if (generation !== this.#generation) return token;
+    const now = Date.now();
+    if (token !== this.current) [this.current, this.#expiresAt] = [token, now + lifetimeOf(token)];
+    this.#reuseUntil = now + Math.min(REUSE_MS, (this.#expiresAt - now) / 2);
+    this.#schedule();
+    return token;
+  }
+
+  /** Asks for a token, and passes it on if it is new. */
+  async renew() {
+    const before = this.current;
+    this.#reuseUntil = 0;
+    this.#schedule(); // in case this attempt fails
+    await this.get().catch(() => {});
+    if (this.current !== before) this.#onRenewed(this.current);
+  }
+
+  /** Stops renewing until the next get(), which asks again. */
+  stop() {
+    this.#generation++;
+    this.#reuseUntil = 0;
+    clearTimeout(this.#timer);
+  }
+
+  #schedule() {
+    clearTimeout(this.#timer);
+    const ms = Math.min((this.#expiresAt - Date.now()) / 2, MAX_RENEW_MS);
+    if (typeof this.#source === 'function' && ms >= MIN_RENEW_MS) this.#timer = window.setTimeout(() => this.renew(), ms);
+  }
+}
+
+/** @param {Token} source @returns {Promise<string>} @throws {Problem} a failure of the application's function is temporary */
+async function ask(source) {
+  if (typeof source === 'string') return source;
+  let timer = 0;
+  try {
+    const token = await Promise.race([source(), new Promise((_, reject) => { timer = window.setTimeout(reject, TIMEOUT_MS, 'timeout'); })]);
+    if (typeof token !== 'string') throw new TypeError(`got ${typeof token}, want a string`);
+    return token;
+  } catch (error) {
+    throw error instanceof Problem ? error : new Problem({ status: 0, name: 'token-unavailable', detail: `The token function failed: ${error}` });
+  } finally {
+    clearTimeout(timer);
+  }
+}
