@@ -101,10 +101,10 @@ func makeDist(t *testing.T, repository, before, after string) distFiles {
 	runScript(t, repository, "unset MAKEFLAGS VERSION SOURCE_DATE_EPOCH; "+before+" make dist PLATFORMS=linux/"+runtime.GOARCH+" "+after+`; cp dist/* "$1"`, d.dir)
 	checked := runScript(t, d.dir, "sha256sum --check --strict SHA256SUMS | cut -d: -f1")
 	names := strings.Fields(checked)
-	if all := strings.Fields(runScript(t, d.dir, "ls")); len(names) != 4 || len(all) != 5 {
-		t.Fatalf("got the files %q and checksums of %q, want an archive, a deb, an rpm and an image", all, names)
+	if all := strings.Fields(runScript(t, d.dir, "ls")); len(names) != 5 || len(all) != 6 {
+		t.Fatalf("got the files %q and checksums of %q, want an npm package, an archive, a deb, an rpm and an image", all, names)
 	}
-	d.archive, d.deb, d.rpm, d.image = names[0], names[1], names[2], names[3]
+	d.archive, d.deb, d.rpm, d.image = names[1], names[2], names[3], names[4]
 	d.version = strings.Split(d.archive, "_")[1]
 	return d
 }

@@ -475,8 +475,8 @@ func TestReferencedElementsExist(t *testing.T) {
 	lookup := regexp.MustCompile(`\$[a-z]*\('([a-z-]+)'[,)]`)
 	scripts := map[string][]string{
 		"index":      {"index/index.js"},
-		"play":       {"play/play.js", "play/chat.js", "play/choice.js", "play/controls.js", "play/share.js", "play/stats.js", "play/status.js", "shared/chat.js"},
-		"publish":    {"publish/publish.js"},
+		"play":       {"play/play.js", "shared/chatpanel.js", "play/choice.js", "play/controls.js", "play/share.js", "play/stats.js", "play/status.js", "shared/chat.js"},
+		"publish":    {"publish/publish.js", "publish/room.js", "shared/chat.js", "shared/chatpanel.js"},
 		"meet":       {"meet/meet.js", "meet/lobby.js", "meet/panel.js", "shared/chat.js", "meet/tiles/tiles.js"},
 		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "admin/tasks.js", "admin/ready.js", "shared/widgets.js"},
 		"recordings": {"recordings/recordings.js", "recordings/view.js", "shared/widgets.js"},

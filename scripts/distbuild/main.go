@@ -1,5 +1,5 @@
-// Command distbuild builds the archives, the deb and rpm packages, the OCI image and their
-// checksums. Run it through scripts/dist, which describes its settings.
+// Command distbuild builds the archives, the deb and rpm packages, the OCI image, the npm
+// package and their checksums. Run it through scripts/dist, which describes its settings.
 package main
 
 import (
@@ -77,6 +77,9 @@ func run(args []string) error {
 // parsePlatforms parses a list that is separated by commas or spaces. An empty list selects
 // all platforms. The order of the result does not depend on that of the list.
 func parsePlatforms(list string) ([]platform, error) {
+	if list == clientOnly {
+		return nil, nil
+	}
 	names := strings.Fields(strings.ReplaceAll(list, ",", " "))
 	for _, name := range names {
 		if !slices.ContainsFunc(allPlatforms, func(p platform) bool { return p.String() == name }) {
@@ -91,11 +94,18 @@ func parsePlatforms(list string) ([]platform, error) {
 // build returns all release files. It keeps temporary files in work.
 func build(r release, platforms []platform, work string) ([]file, error) {
 	fmt.Fprintln(os.Stderr, "dist: version", r.version)
+	client, err := buildClient(r)
+	if err != nil {
+		return nil, fmt.Errorf("browser client: %w", err)
+	}
+	artifacts := []file{client}
+	if len(platforms) == 0 {
+		return artifacts, nil
+	}
 	generated, err := generate(r, work)
 	if err != nil {
 		return nil, err
 	}
-	var artifacts []file
 	var linux []bundle
 	for _, p := range platforms {
 		fmt.Fprintln(os.Stderr, "dist: building", p)

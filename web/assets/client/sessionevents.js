@@ -65,7 +65,7 @@ export function reconnectURL(endpoint, given) {
 export async function listen(url, { signal, onMove, onEvent, onBroken }) {
   let id = '';
   while (url && !signal.aborted) {
-    const shared = !isMultiplexed();
+    const shared = !isMultiplexed() || new URL(url).origin !== window.origin; // another origin's protocol is unknown
     if (shared) await takeTurn();
     const turn = new AbortController();
     const stop = () => turn.abort();

@@ -5,7 +5,7 @@
 import { AdminAPI } from '../client/adminapi.js';
 import { postMessage } from '../client/room/messages.js';
 import { canInvite } from '../shared/invites.js';
-import { ChatPanel } from './chat.js';
+import { ChatPanel } from '../shared/chatpanel.js';
 import { ShareDialog } from './share.js';
 import { RoomEvents, isMultiplexed } from '../client/roomevents.js';
 import { emptyRoom, reduce } from '../client/room/roster.js';

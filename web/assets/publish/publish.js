@@ -21,6 +21,7 @@ import { $, $button, $input, $select, NAME, copyOnClick, find, parseLocation, se
 import { newDiagnostics, note } from '../client/connection.js';
 import { Publisher } from '../client/publisher/index.js';
 import { sendableCodecs } from '../client/publisher/whip.js';
+import { PublisherRoom } from './room.js';
 
 const STATS_MS = 1000;
 const LEVEL_MS = 66;
@@ -28,7 +29,13 @@ const LEVEL_MS = 66;
 const { base, room, query } = parseLocation('publish');
 const credentials = new Credentials(`publish:${room}`);
 const access = new Access(base, room, credentials);
-const getToken = () => access.token();
+const inRoom = new PublisherRoom(base, room);
+let latestToken = '';
+const getToken = async () => {
+  latestToken = await access.token();
+  if (publisher?.state === 'live') inRoom.enter(latestToken); // a renewal
+  return latestToken;
+};
 const api = new AdminAPI(base, () => credentials.token);
 let lastInput = credentials.token; // the token or password that the current token came from
 const level = new LevelMeter();
@@ -186,6 +193,7 @@ function onState(current) {
   }
   if (state === 'live') {
     show($('link-note'), Boolean(credentials.token || credentials.invite)); // a room that anyone may publish to is not private
+    inRoom.enter(latestToken);
     liveSince ||= Date.now();
   } else if (state === 'failed') liveSince = 0;
   drawState(current.diagnostics.state);
@@ -335,6 +343,7 @@ async function drawStats() {
   const flow = await measure();
   const v = flow?.video;
   const a = flow?.audio;
+  const demand = publisher?.diagnostics.demand ?? null;
   show($('stats-rows'), flow !== null);
   show($('stats-empty'), flow === null);
   writeRows($('stats-rows'), [
@@ -342,7 +351,7 @@ async function drawStats() {
     ['Frame rate', v?.fps ? `${Math.round(v.fps)} fps` : '–'],
     ['Video', v ? `${plainText(v.codec)}, ${bitrateText(v.bitrate)}` : '–'],
     ['Layers', plainText(v?.layers.filter((l) => l.active).map(layerName).join(', '))],
-    ['Viewers need', demandText(publisher?.diagnostics.demand ?? null, v?.layers ?? [])],
+    ['Viewers need', demandText(demand?.rid === null && inRoom.audience > 0 ? null : demand, v?.layers ?? [])], // demand lags behind the audience
     ['Sound', a ? `${plainText(a.codec)}, ${bitrateText(a.bitrate)}` : '–'],
     ['Round trip', msText(flow?.rttMs)],
     ['Loss reported', percentText(v?.loss ?? a?.loss)],

@@ -1,17 +1,18 @@
 /**
- * The chat panel of the player.
+ * The chat panel of the player and the publisher.
  * @module
  */
-import { Chat } from '../shared/chat.js';
-import { TabValue } from '../shared/credentials.js';
+import { Chat } from './chat.js';
+import { TabValue } from './credentials.js';
 import { emptyRoom, marksGuests } from '../client/room/roster.js';
-import { $, $input, setText, show } from '../shared/ui.js';
+import { $, $input, setText, show } from './ui.js';
 
 /** ChatPanel is hidden, with its button, until enable(). */
 export class ChatPanel {
   #chat = new Chat((text) => this.#send(text));
   #post;
   #onOpen;
+  #unnamed;
   #room = emptyRoom();
   #name = new TabValue('sluice.chat-name');
   /** @type {Set<string>} the user's messages; identities do not tell, because viewers may share a key or have none */
@@ -19,8 +20,9 @@ export class ChatPanel {
   #sending = false;
   #unread = 0;
 
-  /** @param {(message: object) => Promise<Response>} post @param {() => void} onOpen */
-  constructor(post, onOpen) {
+  /** @param {(message: object) => Promise<Response>} post @param {() => void} onOpen @param {string} unnamed the name of a user who enters none */
+  constructor(post, onOpen, unnamed = 'Viewer') {
+    this.#unnamed = unnamed;
     this.#post = post;
     this.#onOpen = onOpen;
     $input('chat-name').value = this.#name.value;
@@ -29,10 +31,13 @@ export class ChatPanel {
     $('chat').addEventListener('keydown', (event) => { if (event.key === 'Escape') this.#setOpen(false); });
   }
 
-  /** @param {boolean} named the token has a display name, which the user cannot change */
-  enable(named) {
+  /** @param {boolean} named the token has a display name, which the user cannot change @param {boolean} open without taking the focus */
+  enable(named, open = false) {
     show($('chat-name'), !named);
     show($('open-chat'), true);
+    if (!open) return;
+    show($('chat'), true);
+    $('open-chat').ariaExpanded = 'true';
   }
 
   disable() {
@@ -59,7 +64,7 @@ export class ChatPanel {
     this.#name.value = name;
     this.#sending = true;
     try {
-      const response = await this.#post({ kind: 'chat', text, body: { name: name || 'Viewer' } });
+      const response = await this.#post({ kind: 'chat', text, body: { name: name || this.#unnamed } });
       this.#ownIds.add((await response.json()).data.id);
     } finally {
       this.#sending = false;

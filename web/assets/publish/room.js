@@ -1,0 +1,122 @@
+/**
+ * The audience, the chat and the recording beside the publisher's preview.
+ * @module
+ */
+import { AdminAPI } from '../client/adminapi.js';
+import { pageLink } from '../client/links.js';
+import { InfoReader } from '../client/player/info.js';
+import { asProblem } from '../client/problem.js';
+import { postMessage } from '../client/room/messages.js';
+import { emptyRoom, reduce } from '../client/room/roster.js';
+import { RoomEvents, isMultiplexed } from '../client/roomevents.js';
+import { ChatPanel } from '../shared/chatpanel.js';
+import { TabValue } from '../shared/credentials.js';
+import { $, setText, show } from '../shared/ui.js';
+import { onClick } from '../shared/widgets.js';
+
+/** @type {Record<string, string>} */
+const NEWS = {
+  'recording.started': '',
+  'recording.stopped': 'Preparing the recording.',
+  'recording.ready': 'The recording is ready.',
+  'recording.failed': 'The recording has failed.',
+};
+
+/** PublisherRoom follows the room's events from the first time on air, and shows what the token allows. */
+export class PublisherRoom {
+  #name;
+  #api;
+  #info;
+  #events;
+  #chat;
+  #room = emptyRoom();
+  #token = '';
+  #entered = false;
+  /** @type {import('../../types/api.js').Me | null} */
+  #me = null;
+  audience = 0;
+
+  /** @param {string} base @param {string} room */
+  constructor(base, room) {
+    const url = `${base}v1/rooms/${encodeURIComponent(room)}`;
+    this.#name = room;
+    this.#api = new AdminAPI(base, () => this.#token);
+    this.#info = new InfoReader(base, room);
+    this.#chat = new ChatPanel((message) => postMessage(`${url}/messages`, this.#token, message), () => {}, 'Publisher');
+    this.#events = new RoomEvents(`${url}/events`, () => this.#token, { socket: !isMultiplexed() });
+    this.#events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
+    this.#events.addEventListener('refused', () => this.#leave());
+    onClick($('record'), () => this.#toggleRecording());
+    $('recordings', HTMLAnchorElement).href = pageLink(base, 'recordings', room);
+    // The new tab inherits the storage, and a copied link lacks the token.
+    $('recordings').addEventListener('click', () => { new TabValue(`sluice.token:recordings:${room}`).value = this.#token; });
+  }
+
+  /** Takes a token that the gateway has accepted for publishing. @param {string} token '' for none */
+  async enter(token) {
+    if (this.#entered && token === this.#token) return;
+    [this.#token, this.#entered] = [token, true];
+    const me = await this.#api.me(this.#name);
+    if (token !== this.#token) return;
+    this.#me = me;
+    this.#events.stop();
+    this.#events.start();
+    const info = me?.grants.includes('subscribe') ? await this.#info.read(token) : null;
+    if (info?.title) setText($('room'), info.title);
+  }
+
+  #leave() {
+    this.#events.stop();
+    this.#room = emptyRoom();
+    this.#chat.disable();
+    this.#draw();
+  }
+
+  /** @param {import('../client/room/roster.js').RoomEvent} event */
+  #onEvent(event) {
+    const before = this.#room;
+    if (event.type.startsWith('session.')) return; // an audience may be too large to list
+    this.#room = reduce(before, event);
+    if (this.#room.ended) {
+      this.#entered = false;
+      this.#leave();
+      return;
+    }
+    if (event.type === 'snapshot' || 'audience' in event.data) this.audience = /** @type {{audience?: number}} */ (event.data).audience ?? 0;
+    if (event.type === 'snapshot') this.#chat.enable(Boolean(this.#me?.name), !before.known);
+    if (this.#room.messages !== before.messages) this.#chat.update(this.#room, !before.known);
+    if (event.type in NEWS && this.#mayRecord()) report(NEWS[event.type]);
+    this.#draw();
+  }
+
+  #mayRecord() {
+    return this.#me?.grants.includes('record') ?? false;
+  }
+
+  #draw() {
+    const { known, recordings } = this.#room;
+    show($('viewers'), known);
+    setText($('viewer-count'), this.audience.toLocaleString());
+    show($('recording'), recordings.length > 0);
+    show($('record'), known && this.#mayRecord());
+    setText($('record'), recordings.length > 0 ? 'Stop recording' : 'Record');
+  }
+
+  async #toggleRecording() {
+    const { recordings } = this.#room;
+    try {
+      if (recordings.length > 0) await Promise.all(recordings.map(({ recording }) => this.#api.stopRecording(recording)));
+      else await this.#api.startRecording(this.#name);
+    } catch (error) {
+      const { title, detail } = asProblem(error);
+      report(`The recording did not ${recordings.length > 0 ? 'stop' : 'start'}. ${detail || title || 'The gateway does not respond.'}`);
+    }
+  }
+}
+
+/** @param {string} text about the recording; '' hides the line */
+function report(text) {
+  show($('record-line'), text !== '');
+  setText($('record-news'), text);
+  if (text) setText($('announce'), text);
+}
