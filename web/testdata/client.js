@@ -52,14 +52,35 @@ async function states() {
   }
 }
 
+/** A token that is set during an attempt is used, although that attempt fails. */
+async function lateToken() {
+  const real = window.fetch;
+  for (const Class of [Player, Publisher]) {
+    const client = new Class(valid());
+    const sent = await new Promise((resolve) => {
+      client.addEventListener('statechange', () => { if (client.state === 'failed') resolve('nothing'); });
+      window.fetch = async (_, init) => {
+        const header = new Headers(init?.headers).get('Authorization');
+        if (header) resolve(header);
+        else client.setToken('late');
+        return new Response('', { status: 401 });
+      };
+    });
+    client.close();
+    equal(`${Class.name} with a late token`, sent, 'Bearer late');
+  }
+  window.fetch = real;
+}
+
 async function tokens() {
   equal('lifetime by a slow, right and fast clock', [0, 120000, 900000].map((now) => lifetimeOf(jwt({ iat: 100, exp: 160 }), now)), [60000, 40000, 60000]);
   equal('no lifetime', ['', 'key', 'a.b.c', jwt({})].map((token) => lifetimeOf(token)), [0, 0, 0, 0]);
   const real = window.setTimeout;
   let [calls, renew, renewed] = [0, async () => {}, 0];
   Object.assign(window, { setTimeout: (/** @type {typeof renew} */ f, /** @type {number} */ ms) => { if (ms > 1e6 && ms <= 1.8e6) renew = f; } });
-  const source = new TokenSource(() => (++calls === 2 ? Promise.reject(new Error('offline')) : jwt({ iat: calls, exp: calls + 3600 })), () => renewed++);
-  equal('a JWT is reused', [await source.get() === await source.get(), calls], [true, 1]);
+  const source = new TokenSource(() => (++calls === 2 ? Promise.reject(new Error('offline')) : jwt({ iat: calls, exp: calls + 3600 })), () => renewed++, () => true);
+  const token = await source.get();
+  equal('a JWT is reused', [await source.get(), calls], [token, 1]);
   const first = renew;
   await renew();
   equal('a failed renewal is repeated', [renewed, renew !== first], [0, true]);
@@ -85,6 +106,7 @@ function cover() {
 export async function run() {
   invalidOptions();
   await states();
+  await lateToken();
   await tokens();
   cover();
   return failures;

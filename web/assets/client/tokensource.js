@@ -26,6 +26,7 @@ export class TokenSource {
   /** @type {Token} */
   #source = '';
   #onRenewed;
+  #inUse;
   #generation = 0;
   #timer = 0;
   #expiresAt = 0;
@@ -33,8 +34,9 @@ export class TokenSource {
   /** The latest token. */
   current = '';
 
-  /** @param {Token} source @param {(token: string) => void} onRenewed passes a token to the open sessions */
-  constructor(source, onRenewed) {
+  /** @param {Token} source @param {(token: string) => void} onRenewed passes a token to the open sessions @param {() => boolean} inUse */
+  constructor(source, onRenewed, inUse) {
+    this.#inUse = inUse;
     this.#onRenewed = onRenewed;
     this.set(source);
   }
@@ -61,11 +63,12 @@ export class TokenSource {
 
   /** Asks for a token, and passes it on if it is new. */
   async renew() {
+    if (!this.#inUse()) return;
     const before = this.current;
     this.#reuseUntil = 0;
     this.#schedule(); // in case this attempt fails
     await this.get().catch(() => {});
-    if (this.current !== before) this.#onRenewed(this.current);
+    if (this.current !== before && this.#inUse()) this.#onRenewed(this.current);
   }
 
   /** Stops renewing until the next get(), which asks again. */

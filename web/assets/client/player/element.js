@@ -41,6 +41,7 @@ export class PlayerElement extends Base {
   #source = ''; // the attributes of #player
   /** @type {Public.Token} */
   #token = '';
+  #playerToken = this.#token;
   #invalid = ''; // why the attributes allow no Player
   #audioBlocked = false;
 
@@ -78,7 +79,7 @@ export class PlayerElement extends Base {
 
   set token(token) {
     this.#token = token ?? '';
-    this.#update(true);
+    this.#update();
   }
 
   connectedCallback() {
@@ -96,7 +97,7 @@ export class PlayerElement extends Base {
     else this.#update();
   }
 
-  async #update(newToken = false) {
+  async #update() {
     await null; // so that several changes open one session, and a move within the document none
     const options = Object.fromEntries(SOURCE.map((name) => [name, this.getAttribute(name) || undefined]));
     const source = this.isConnected && options.room ? JSON.stringify(options) : '';
@@ -104,7 +105,8 @@ export class PlayerElement extends Base {
       this.#player?.close();
       [this.#source, this.#player, this.#invalid] = [source, null, ''];
       if (source) this.#open(options);
-    } else if (newToken) this.#player?.setToken(this.#token);
+    } else if (this.#token !== this.#playerToken) this.#player?.setToken(this.#token);
+    this.#playerToken = this.#token;
     this.#draw();
   }
 

@@ -38,7 +38,7 @@ export class Player extends EventTarget {
     this.#video = video;
     this.#mode = mode;
     this.#paused = !autoplay;
-    this.#tokens = new TokenSource(token, (renewed) => { if (!this.#paused) this.#playback.refresh(renewed); });
+    this.#tokens = new TokenSource(token, (renewed) => this.#playback.refresh(renewed), () => !this.#paused);
     this.#playback = new Playback({ base, room, publication, mode, region, token: () => this.#tokens.get(), video, fit });
     this.#reader = new InfoReader(base, room);
     this.#followPlayback();
@@ -122,8 +122,10 @@ export class Player extends EventTarget {
   /** @param {Public.Token} token */
   setToken(token) {
     this.#tokens.set(token);
-    if (this.state === 'failed') this.play();
-    else if (!this.#paused) this.#tokens.renew();
+    if (this.#paused) return;
+    if (this.#playback.state === 'connecting') this.#playback.stop(); // the old token may be about to fail
+    if (this.#isConnected()) this.#tokens.renew();
+    else this.play();
   }
 
   async getStats() {

@@ -20,6 +20,7 @@ export class Publisher extends EventTarget {
   #tokens;
   #connection;
   #healthTimer;
+  #hasUntriedToken = false;
   #onPageHide = () => this.close();
   /** @type {Notice | null} */
   #notice = null;
@@ -34,7 +35,7 @@ export class Publisher extends EventTarget {
     checkStream(stream);
     checkLimit('maxBitrate', maxBitrate);
     checkLimit('maxFramerate', maxFramerate);
-    this.#tokens = new TokenSource(token, (renewed) => this.#connection.refresh(renewed));
+    this.#tokens = new TokenSource(token, (renewed) => this.#connection.refresh(renewed), () => this.state !== 'closed');
     this.#connection = new WHIPPublisher({
       url: endpoint(serverURL(server), 'whip', room, publication),
       token: () => this.#tokens.get(),
@@ -80,8 +81,9 @@ export class Publisher extends EventTarget {
   /** @param {Public.Token} token */
   setToken(token) {
     this.#tokens.set(token);
+    this.#hasUntriedToken = true;
     if (this.state === 'failed') this.#connection.start();
-    else if (this.state !== 'closed') this.#tokens.renew();
+    else this.#tokens.renew();
   }
 
   async getStats() {
@@ -98,6 +100,11 @@ export class Publisher extends EventTarget {
   /** @param {import('../connection.js').Change} change */
   #onState({ state, notice, problem, retryMs }) {
     if (state === 'refused' || state === 'stopped') this.#tokens.stop();
+    if (state === 'connecting') this.#hasUntriedToken = false;
+    if (state === 'refused' && problem && this.#hasUntriedToken) {
+      this.#connection.start();
+      return;
+    }
     this.#error = problem ?? null;
     if (state === 'interrupted') this.#report(INTERRUPTED);
     else this.#report(notice && retryMs ? withRetry(notice, retryMs) : notice ?? null);
