@@ -61,7 +61,7 @@ export async function run() {
   mixInCall(await import('../assets/client/room/roster.js'));
   (await import('./direct.js')).directRules(equal);
   (await import('./charts.js')).charts(equal);
-  media(await import('../assets/client/publisher/media.js'));
+  media(await import('../assets/meet/media.js'));
   callNotices(await import('../assets/meet/notices.js'), await import('../assets/client/problem.js'));
   views(await import('../assets/meet/view.js'), await import('../assets/meet/tiles/tiles.js'), await import('../assets/client/room/roster.js'));
   return failures;
@@ -473,7 +473,7 @@ function membership(m) {
   equal('renewed in time', [m.renewalDelay(40000), m.renewalDelay(100), m.renewalDelay(1e12)], [30000, 1000, 2147483647]);
 }
 
-/** @param {typeof import('../assets/client/publisher/media.js')} m */
+/** @param {typeof import('../assets/meet/media.js')} m */
 function media(m) {
   /** @type {import('../assets/client/publisher/capture.js').CaptureOptions} */
   const options = partial({ source: 'camera', audio: true, cameraId: 'c', microphoneId: 'm' });

@@ -5,7 +5,7 @@
 import { noticeForJoin, noticeForWaiting } from './notices.js';
 import { setStatus, writeNotice } from './status.js';
 import { TabValue } from '../shared/credentials.js';
-import { saveChoice } from '../client/publisher/media.js';
+import { saveChoice } from './media.js';
 import { Room, identityFor } from '../client/room/index.js';
 import { Problem, asProblem } from '../client/problem.js';
 import { $, $button, $input, NAME, setText, show } from '../shared/ui.js';

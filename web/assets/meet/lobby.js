@@ -3,13 +3,13 @@
  * @module
  */
 import { LevelMeter } from '../client/publisher/capture.js';
-import { NONE, canChooseSpeaker, devices, saveChoice, loadChoice } from '../client/publisher/media.js';
+import { NONE, canChooseSpeaker, devices, saveChoice, loadChoice } from './media.js';
 import { drawSwitch } from './sender.js';
 import { $, $input, $select, setText, show } from '../shared/ui.js';
 
 const LEVEL_MS = 66;
 
-/** @typedef {import('../client/publisher/media.js').Choice} Choice */
+/** @typedef {import('./media.js').Choice} Choice */
 
 /** Lobby manages the device fields and the preview. The call's device dialog reuses the same fields. */
 export class Lobby {
@@ -21,7 +21,7 @@ export class Lobby {
   #onSpeaker;
 
   /**
-   * @param {import('../client/publisher/media.js').Media} media
+   * @param {import('./media.js').Media} media
    * @param {URLSearchParams} query ?name=, ?video=none, ?audio=0
    * @param {(choice: Choice) => void} onSpeaker called when the user selects another speaker
    */

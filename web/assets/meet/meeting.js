@@ -5,7 +5,7 @@
 /** @import { Notice, Room, RoomEventMap } from '../../types/sluice.js' */
 import { AdminAPI } from '../client/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
-import { Media } from '../client/publisher/media.js';
+import { Media } from './media.js';
 import { parseLocation } from '../shared/ui.js';
 
 /** @typedef {Notice & {problem?: string}} Ending why a call has ended, with the name of the room's error */

@@ -43,7 +43,7 @@ export class PublisherRoom {
     this.#api = new AdminAPI(base, () => this.#token);
     this.#info = new InfoReader(base, room);
     this.#chat = new ChatPanel((message) => postMessage(`${url}/messages`, this.#token, message), () => {}, 'Publisher');
-    this.#events = new RoomEvents(`${url}/events`, () => this.#token, { socket: !isMultiplexed() });
+    this.#events = new RoomEvents(`${url}/events?transient=true`, () => this.#token, { socket: !isMultiplexed() });
     this.#events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
     this.#events.addEventListener('refused', () => this.#leave());
     onClick($('record'), () => this.#toggleRecording());

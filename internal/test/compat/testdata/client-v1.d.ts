@@ -218,3 +218,222 @@ export class Publisher extends Emitter<PublisherEvents> {
 }
 
 // Calls
+
+export interface RoomOptions {
+  /** The node's URL; by default, that of the node that served the client. */
+  server?: string | URL;
+  room: string;
+  token?: Token;
+  /** The room's password, or the secret of an invite, in place of a token. */
+  password?: string;
+  invite?: string;
+  /** The display name. */
+  name?: string;
+  /** By default the token's identity, or else a random one. */
+  identity?: string;
+  /** From Room.generateKey. It encrypts audio, video and chat end to end, whatever the room's settings. */
+  key?: string;
+  /** Room.admission of an earlier visit with the same identity, to skip the waiting room. */
+  admission?: string;
+}
+
+export type RoomState = 'idle' | 'connecting' | 'waiting' | 'connected' | 'reconnecting' | 'closed';
+export type RoomSource = 'camera' | 'screen';
+export type ConnectionQuality = 'measuring' | 'good' | 'fair' | 'poor' | 'lost';
+
+/** A camera with its microphone, a screen, or an encoder's stream. */
+export interface RoomPublication {
+  /** Its name in the HTTP API. */
+  readonly id: string;
+  /** The display name of its sender. */
+  readonly name: string;
+  readonly source: RoomSource;
+  readonly local: boolean;
+  /** False for a local one that the node does not have yet. */
+  readonly live: boolean;
+  /** What its sender has switched on. */
+  readonly enabled: { audio: boolean; video: boolean };
+  /** What a moderator has muted. */
+  readonly muted: { audio: boolean; video: boolean };
+  /** Whether it is the active speaker's. */
+  readonly speaking: boolean;
+  /** Whether the user's bandwidth allows only its audio. */
+  readonly paused: boolean;
+  /** Whether it arrives from its sender's browser, not through the node. */
+  readonly direct: boolean;
+  /** Of the user's connection for it, or null while its video is not received. */
+  readonly quality: ConnectionQuality | null;
+  /** The node's diagnosis of the sender's session, or ''. */
+  readonly cause: string;
+  /** For a local one that is the room's program: why some viewers cannot watch it, or ''. */
+  readonly warning: string;
+}
+
+/** A person, with all their tabs and devices. */
+export interface Participant {
+  readonly id: string;
+  /** The identity if a token proves it, or else ''. */
+  readonly identity: string;
+  /** It ends with " (guest)" if the identity is not proved and that of another participant is. */
+  readonly name: string;
+  readonly local: boolean;
+  readonly canPublish: boolean;
+  readonly camera: RoomPublication | null;
+  readonly screen: RoomPublication | null;
+  /** What they have passed to setAttributes. */
+  readonly attributes: Readonly<Record<string, unknown>>;
+  /** Their participant IDs in the HTTP API, one for each tab. */
+  readonly connections: readonly string[];
+  /** Their session IDs in the HTTP API. */
+  readonly sessions: readonly string[];
+}
+
+export interface ChatMessage {
+  readonly id: string;
+  /** RFC 3339. */
+  readonly time: string;
+  readonly name: string;
+  readonly text: string;
+  readonly local: boolean;
+  /** Whether it was sent before the user joined. */
+  readonly history: boolean;
+}
+
+export interface RoomInfo {
+  readonly locked: boolean;
+  readonly waitingRoom: boolean;
+  /** Whether the room requires a key. */
+  readonly e2ee: boolean;
+  /** The IDs of the recordings in progress. */
+  readonly recordings: readonly string[];
+}
+
+export interface PublishingChange {
+  readonly source: RoomSource;
+  /** "refused" lasts until the next call of publish. */
+  readonly state: 'connecting' | 'connected' | 'interrupted' | 'retrying' | 'refused';
+  readonly error: SluiceError | null;
+  readonly notice: Notice | null;
+  /** Milliseconds until the next attempt, while retrying. */
+  readonly retryMs: number;
+}
+
+export interface RoomEventMap {
+  statechange: Event;
+  /** Any other property may have a new value. */
+  change: Event;
+  /** Put the element into the page. It plays the audio and video of the publication with this id. */
+  videoadded: CustomEvent<{ id: string; video: HTMLVideoElement }>;
+  /** The room has taken the element out of the page. */
+  videoremoved: CustomEvent<{ id: string; video: HTMLVideoElement }>;
+  /** Once for each chat message, including the history and the user's own. */
+  message: CustomEvent<ChatMessage>;
+  publishing: CustomEvent<PublishingChange>;
+  /** The browser plays nothing until startAudio is called from a click. */
+  audioblocked: Event;
+  /** About once a second while media arrives with another key, or none. */
+  keymismatch: Event;
+  /** Each room event of the HTTP API. */
+  event: CustomEvent<{ type: string; time?: string; data: Record<string, unknown> }>;
+}
+
+/** One visit to a call. It reconnects and renews its token until it is closed, at the latest with the page. */
+export class Room extends Emitter<RoomEventMap> {
+  constructor(options: RoomOptions);
+  static generateKey(): string;
+  /** Returns twelve digits for participants to compare. Rejects with "key-invalid" or "encryption-unsupported". */
+  static keyCode(key: string, room: string): Promise<string>;
+  readonly state: RoomState;
+  /** Why the room closed by itself, or null. */
+  readonly error: SluiceError | null;
+  /** The same for the user, once join has succeeded. */
+  readonly notice: Notice | null;
+  readonly identity: string;
+  readonly grants: readonly string[];
+  /** A secret that proves that the user has passed the waiting room, or ''. */
+  readonly admission: string;
+  readonly info: RoomInfo;
+  /** The user, then the others in joining order. Each change replaces the list and its items. */
+  readonly participants: readonly Participant[];
+  readonly publications: readonly RoomPublication[];
+  /** Set while media travels between browsers. The user sends so many copies, each at bitrate (bit/s). */
+  readonly direct: { partly: boolean; copies: number; bitrate: number } | null;
+  /** Resolves when the user is admitted. Rejects with a SluiceError, or with an AbortError after close. */
+  join(): Promise<void>;
+  /** Starts to send a stream, or replaces its tracks. The limits (bit/s, frames a second) apply from the start. */
+  publish(stream: MediaStream, options?: { source?: RoomSource; maxBitrate?: number; maxFramerate?: number }): Promise<void>;
+  unpublish(source?: RoomSource): void;
+  /** Switches the microphone or the camera, and tells the others. */
+  setEnabled(enabled: { audio?: boolean; video?: boolean }): void;
+  /** Changes the user's attributes; null removes one. Not encrypted. */
+  setAttributes(patch: Record<string, unknown>): void;
+  send(text: string): Promise<void>;
+  /** Sends JSON to all, or to one of Participant.connections, as the room event "message". Not encrypted. */
+  sendData(kind: string, body: unknown, to?: string): Promise<void>;
+  /** Chooses the publications whose video is received, with priorities from 0 to 9. With null, the default, the room chooses. */
+  show(publications: readonly { id: string; priority?: number }[] | null): void;
+  /** Chooses the speaker; '' is the default one. */
+  setOutputDevice(deviceId: string): void;
+  startAudio(): void;
+  /** Leaves. It does not stop the tracks that were published. */
+  close(): void;
+}
+
+export interface PhoneOptions {
+  server?: string | URL;
+  /** It needs an identity and the grant "call". */
+  token: Token;
+  /** The identities whose presence to follow. */
+  watch?: readonly string[];
+}
+
+export type PhoneState = 'connecting' | 'connected' | 'reconnecting' | 'closed';
+export type CallState = 'ringing' | 'accepted' | 'unavailable' | 'declined' | 'cancelled' | 'missed' | 'ended';
+
+/** A call of the HTTP API, as the user sees it. */
+export interface PhoneCall {
+  readonly id: string;
+  readonly state: CallState;
+  readonly from: string;
+  /** The caller's display name. */
+  readonly name?: string;
+  readonly to: readonly string[];
+  readonly parties: readonly { identity: string; state: CallState }[];
+  readonly room: string;
+  readonly direct: 'off' | 'auto';
+  readonly data?: Record<string, unknown>;
+  readonly created: string;
+}
+
+export interface PhoneEventMap {
+  statechange: Event;
+  /** A call has begun or changed, on any of the user's devices. */
+  call: CustomEvent<PhoneCall>;
+  presence: Event;
+}
+
+/** Keeps the token's identity online until it is closed, and places and answers its calls. */
+export class Phone extends Emitter<PhoneEventMap> {
+  constructor(options: PhoneOptions);
+  readonly state: PhoneState;
+  /** Why the phone closed by itself, or null. */
+  readonly error: SluiceError | null;
+  /** '' until it has connected. */
+  readonly identity: string;
+  /** Open and recent calls, by ID. */
+  readonly calls: ReadonlyMap<string, PhoneCall>;
+  /** Whether each watched identity is online. */
+  readonly online: ReadonlyMap<string, boolean>;
+  watch(identities: readonly string[]): void;
+  dial(to: readonly string[], options?: { data?: Record<string, unknown>; direct?: 'off' | 'auto'; timeoutMs?: number }): Promise<PhoneCall>;
+  /** Answers a call, and returns its room, joined. direct: 'off' keeps the user's address from the others. */
+  accept(id: string, options?: { name?: string; key?: string; direct?: 'off' }): Promise<Room>;
+  /** Enters an accepted call, as its caller or from another device. The room on the earlier device closes with "call-moved". */
+  join(id: string, options?: { name?: string; key?: string }): Promise<Room>;
+  /** It has no effect once another device has answered. */
+  decline(id: string): Promise<void>;
+  /** Cancels or leaves a call, and closes its room. */
+  hangUp(id: string): Promise<void>;
+  /** Goes offline. Calls in progress continue. */
+  close(): void;
+}

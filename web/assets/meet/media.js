@@ -2,7 +2,7 @@
  * The user's camera and microphone in a call: device selection, muting and capture errors.
  * @module
  */
-import { INSECURE, canCapture, capture, noticeForCapture } from './capture.js';
+import { INSECURE, canCapture, capture, noticeForCapture } from '../client/publisher/capture.js';
 
 const STORAGE_KEY = 'sluice.meet';
 /** The device ID that means no device. */
@@ -39,8 +39,8 @@ export function saveChoice(choice) {
 
 /**
  * Returns the capture options to try in order, falling back when the requested devices are missing.
- * @param {import('./capture.js').CaptureOptions} options
- * @returns {import('./capture.js').CaptureOptions[]}
+ * @param {import('../client/publisher/capture.js').CaptureOptions} options
+ * @returns {import('../client/publisher/capture.js').CaptureOptions[]}
  */
 export function captureFallbacks(options) {
   const list = [options];
@@ -54,7 +54,7 @@ export class Media extends EventTarget {
   #size;
   #generation = 0; // identifies the latest open() call
   stream = new MediaStream();
-  /** @type {import('../problem.js').Notice | null} why a device is unavailable */
+  /** @type {import('../client/problem.js').Notice | null} why a device is unavailable */
   notice = null;
   microphone = true;
   camera = true;
@@ -78,7 +78,7 @@ export class Media extends EventTarget {
    */
   async open(choice) {
     const generation = ++this.#generation;
-    /** @type {import('./capture.js').CaptureOptions} */
+    /** @type {import('../client/publisher/capture.js').CaptureOptions} */
     const options = {
       ...this.#size,
       source: choice.camera === NONE ? 'none' : 'camera',
@@ -133,8 +133,8 @@ export class Media extends EventTarget {
 }
 
 /**
- * @param {import('./capture.js').CaptureOptions} options
- * @returns {Promise<{stream: MediaStream, notice: import('../problem.js').Notice | null}>} the available tracks, and a notice
+ * @param {import('../client/publisher/capture.js').CaptureOptions} options
+ * @returns {Promise<{stream: MediaStream, notice: import('../client/problem.js').Notice | null}>} the available tracks, and a notice
  *     if any are missing
  */
 async function captureWithFallback(options) {
