@@ -156,7 +156,7 @@
 
   // Returns the state and statistics of the newest connection and its frames.
   probe.report = async () => {
-    const stats = [...((await newest()?.getStats())?.values() ?? [])];
+    const stats = [...((await newest()?.getStats().catch(() => new Map()))?.values() ?? [])];
     /** @param {RTCRtpStreamStats} s */
     const codec = (s) => stats.find((c) => c.id === s.codecId)?.mimeType ?? '';
     /** @param {RTCStatsType} type */
