@@ -7,14 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
 // The type check of web/ holds the client to its declarations, and this test holds those to the pin.
 func TestBrowserClient(t *testing.T) {
 	t.Parallel()
-	current := readFile(t, gatewaytest.Root(t), "web/types/sluice.d.ts")
+	current := readFile(t, "../../../web/types/sluice.d.ts")
 	for _, change := range breakingChanges(string(readFile(t, "testdata/client-v1.d.ts")), string(current)) {
 		t.Error(change)
 	}

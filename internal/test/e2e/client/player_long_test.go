@@ -177,6 +177,7 @@ func TestE2EPublisherSeesItsRoom(t *testing.T) {
 	p.WaitText("#messages", "Can you <b>hear</b> us?")
 	p.Chat("Loud and clear.")
 	viewer.WaitText("#messages", "Loud and clear.")
+	p.Run(`void scrollTo(0, 0)`, nil)
 	p.SaveScreenshot("publish-room")
 	p.Click("#record")
 	p.WaitText("#record-line", "The recording is ready.")
