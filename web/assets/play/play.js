@@ -26,7 +26,7 @@ import { Controls } from './controls.js';
 import { serveParent } from './remote.js';
 import { PlayerStats } from './stats.js';
 import { PlayerStatus } from './status.js';
-import { $, $input, find, parseLocation, setText, show } from '../shared/ui.js';
+import { $, $input, find, parseLocation, setText, setTitle, show } from '../shared/ui.js';
 
 const PRIVATE = { title: 'This stream is not available.', detail: 'It is private, or the link has expired.' };
 
@@ -118,7 +118,7 @@ function drawMode() {
 function drawTitle() {
   const title = player.info.title || room;
   document.body.classList.toggle('titled', player.info.title !== '');
-  document.title = `${title} · Sluice`;
+  setTitle(title);
   setText($('room-name'), title);
   setText($('room-publication'), choice.selected && ` / ${choice.selected}`);
 }

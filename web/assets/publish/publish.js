@@ -17,7 +17,7 @@ import { demandText, layerName } from '../client/layers.js';
 import { sent } from '../client/stats.js';
 import { bitrateText, msText, percentText, plainText, sizeText } from '../client/format.js';
 import { endpoint, pageLink } from '../client/links.js';
-import { $, $button, $input, $select, NAME, copyOnClick, find, parseLocation, setText, show, writeRows } from '../shared/ui.js';
+import { $, $button, $input, $select, NAME, copyOnClick, find, parseLocation, setText, setTitle, show, writeRows } from '../shared/ui.js';
 import { newDiagnostics, note } from '../client/connection.js';
 import { Publisher } from '../client/publisher/index.js';
 import { sendableCodecs } from '../client/publisher/whip.js';
@@ -424,7 +424,7 @@ window.sluice = {
   raw: async () => [...((await publisher?.getStats())?.values() ?? [])],
 };
 
-document.title = `Publish ${room} · Sluice`;
+setTitle(`Publish ${room}`);
 setText($('room'), room);
 readQuery();
 addListeners();
