@@ -157,6 +157,7 @@
   // Returns the state and statistics of the newest connection and its frames.
   probe.report = async () => {
     const stats = [...((await newest()?.getStats().catch(() => new Map()))?.values() ?? [])];
+    const open = newest()?.signalingState === 'closed' ? undefined : newest(); // Firefox throws for a closed one's descriptions
     /** @param {RTCRtpStreamStats} s */
     const codec = (s) => stats.find((c) => c.id === s.codecId)?.mimeType ?? '';
     /** @param {RTCStatsType} type */
@@ -175,8 +176,8 @@
       errors: probe.errors,
       inbound: rtp('inbound-rtp'),
       outbound: rtp('outbound-rtp'),
-      answer: newest()?.currentRemoteDescription?.sdp ?? '',
-      offer: newest()?.currentLocalDescription?.sdp ?? '',
+      answer: open?.currentRemoteDescription?.sdp ?? '',
+      offer: open?.currentLocalDescription?.sdp ?? '',
     };
   };
 
