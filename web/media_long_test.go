@@ -207,8 +207,8 @@ func TestPublishNamesAndMutes(t *testing.T) {
 	if n := f.countRequests("POST /whip/garden/cam-2"); n != 1 {
 		t.Errorf("%d offers to the named publication, want 1", n)
 	}
-	if text := eval[string](p, "document.querySelector('#mute-mic .label').textContent"); text != "Microphone off" {
-		t.Errorf("got label %q, want Microphone off", text)
+	if text := eval[string](p, "document.querySelector('#mute-mic[aria-pressed=true] .label').textContent"); text != "Mute" {
+		t.Errorf("got label %q, want Mute", text)
 	}
 	if enabled := eval[bool](p, "document.querySelector('#video').srcObject.getAudioTracks()[0].enabled"); enabled {
 		t.Error("the audio track is enabled, want it disabled")

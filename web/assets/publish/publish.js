@@ -268,13 +268,13 @@ function release() {
 }
 
 function applyMutes() {
-  const pairs = [['mute-mic', 'audio', 'Microphone'], ['mute-cam', 'video', 'Picture']];
-  for (const [id, kind, name] of pairs) {
+  const pairs = [['mute-mic', 'audio', 'Mute', 'No microphone'], ['mute-cam', 'video', 'Hide picture', 'No picture']];
+  for (const [id, kind, label, missing] of pairs) {
     const off = $(id).getAttribute('aria-pressed') === 'true';
     const tracks = stream?.getTracks().filter((track) => track.kind === kind) ?? [];
     for (const track of tracks) track.enabled = !off;
     $button(id).disabled = tracks.length === 0;
-    setText(find($(id), '.label'), tracks.length === 0 ? `No ${name.toLowerCase()}` : `${name} ${off ? 'off' : 'on'}`);
+    setText(find($(id), '.label'), tracks.length === 0 ? missing : label);
   }
 }
 
