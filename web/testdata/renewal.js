@@ -3,7 +3,7 @@
  * imports this file in Chromium.
  * @module
  */
-import { AdminAPI } from '../assets/client/adminapi.js';
+import { AdminAPI } from '../assets/shared/adminapi.js';
 import { Call } from '../assets/client/room/call.js';
 import { fetchIndex, fetchKeyedURL } from '../assets/client/player/hlsindex.js';
 import { Membership } from '../assets/client/room/membership.js';

@@ -43,12 +43,12 @@ export async function run() {
   equal('bearer', [bearer(''), bearer('t')], [{}, { Authorization: 'Bearer t' }]);
   await truncatedAnswer(await import('../assets/client/session.js'));
   stats(await import('../assets/client/stats.js'));
-  uiHelpers(await import('../assets/shared/ui.js'), await import('../assets/client/links.js'), await import('../assets/client/format.js'));
+  uiHelpers(await import('../assets/shared/ui.js'), await import('../assets/client/options.js'), await import('../assets/client/format.js'));
   layout(await import('../assets/meet/tiles/layout.js'));
   roster(await import('../assets/client/room/roster.js'));
   recordingEvents(await import('../assets/client/room/roster.js'));
   recordingFormat(await import('../assets/shared/recordingformat.js'));
-  await recordingList(await import('../assets/client/adminapi.js'));
+  await recordingList(await import('../assets/shared/adminapi.js'));
   speaker(await import('../assets/client/room/speaker.js'));
   quality(await import('../assets/client/room/quality.js'));
   layers(await import('../assets/client/layers.js'), await import('../assets/client/stats.js'));
@@ -235,7 +235,7 @@ function stats(m) {
 }
 
 /**
- * @param {typeof import('../assets/shared/ui.js')} m @param {typeof import('../assets/client/links.js')} links
+ * @param {typeof import('../assets/shared/ui.js')} m @param {typeof import('../assets/client/options.js')} options
  * @param {typeof import('../assets/client/format.js')} format
  */
 function uiHelpers(m, { endpoint }, format) {
@@ -603,7 +603,7 @@ function recordingFormat(m) {
   equal('a manifest has no keys', m.manifestOf(partial({ id: 'r', parts: [{ n: 0, url: 'u', thumbnail_url: 't' }] })), { id: 'r', parts: [{ n: 0 }] });
 }
 
-/** @param {typeof import('../assets/client/adminapi.js')} adminapi */
+/** @param {typeof import('../assets/shared/adminapi.js')} adminapi */
 async function recordingList({ AdminAPI }) {
   const real = window.fetch;
   window.fetch = async (url) => Response.json(String(url).includes('?') ? { items: ['new'], next: null } : { items: Array(1000).fill('old'), next: 'c', unreachable: ['b'] });

@@ -5,7 +5,7 @@
 /** @import * as API from '../../types/api.js' */
 import { completeMix } from './settings.js';
 import { restrict, showText } from './widgets.js';
-import { pageLink } from '../client/links.js';
+import { pageLink } from '../shared/links.js';
 import { asProblem } from '../client/problem.js';
 import { bitrateText } from '../client/format.js';
 import { cloneTemplate, find, setText, show } from '../shared/ui.js';

@@ -3,7 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { embedCode, pageLink } from '../client/links.js';
+import { embedCode, pageLink } from '../shared/links.js';
 import { $, $select, copyOnClick, find, setText, show } from '../shared/ui.js';
 
 /** Returns the base URL that the node is configured with. @param {API.Room} room */

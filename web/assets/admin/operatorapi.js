@@ -3,7 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { AdminAPI } from '../client/adminapi.js';
+import { AdminAPI } from '../shared/adminapi.js';
 import { asProblem } from '../client/problem.js';
 
 /** A test event waits for the slowest endpoint, for up to --webhook-timeout, and a replay may move many events. */

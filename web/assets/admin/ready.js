@@ -6,7 +6,7 @@
 import { nodeBase, playerCode } from './links.js';
 import { remoteState } from './roomitems.js';
 import { showText, timeText } from './widgets.js';
-import { embedCode, pageLink } from '../client/links.js';
+import { embedCode, pageLink } from '../shared/links.js';
 import { $, $select, cloneTemplate, copyOnClick, find, setText, show } from '../shared/ui.js';
 import { drawPill } from '../shared/widgets.js';
 

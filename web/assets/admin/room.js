@@ -8,7 +8,7 @@ import { attachMenu } from './menu.js';
 import { createItemLists } from './roomitems.js';
 import { restrict } from './widgets.js';
 import { layerLine } from '../client/layers.js';
-import { pageLink } from '../client/links.js';
+import { pageLink } from '../shared/links.js';
 import { bitrateText, msText, percentText } from '../client/format.js';
 import { find, setText, show, cloneTemplate } from '../shared/ui.js';
 import { KeyedList, count, drawPill, onClick } from '../shared/widgets.js';

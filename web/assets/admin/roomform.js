@@ -6,7 +6,7 @@
 /** @import { Settings } from './settings.js' */
 import { DEFAULTS, changeLines, completeMix, difference, merge, settingsOf } from './settings.js';
 import { onSubmit, showFormProblem } from './widgets.js';
-import { embedCode, pageLink } from '../client/links.js';
+import { embedCode, pageLink } from '../shared/links.js';
 import { asProblem } from '../client/problem.js';
 import { $, $input, $select, copyOnClick, find, setText, show } from '../shared/ui.js';
 

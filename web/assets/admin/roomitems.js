@@ -39,7 +39,7 @@ class ItemList {
     }, draw);
   }
 
-  /** Does nothing if the list was read recently. @param {import('../client/adminapi.js').AdminAPI} api @param {string} room */
+  /** Does nothing if the list was read recently. @param {import('../shared/adminapi.js').AdminAPI} api @param {string} room */
   async refresh(api, room) {
     if (this.#busy) return;
     this.#busy = true;

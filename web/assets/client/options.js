@@ -23,3 +23,12 @@ export function checkName(option, value) {
   if (typeof value === 'string' && /^[\w-][\w.-]{0,63}$/.test(value)) return;
   throw new TypeError(`sluice: "${option}" must be 1 to 64 letters, digits, dashes, underscores and dots, with no dot first, not "${value}"`);
 }
+
+/**
+ * Returns the WHIP or WHEP URL of a room.
+ * @param {string} base @param {'whip' | 'whep'} protocol @param {string} room @param {string} publication "" for the default
+ */
+export function endpoint(base, protocol, room, publication) {
+  const url = `${base}${protocol}/${encodeURIComponent(room)}`;
+  return publication ? `${url}/${encodeURIComponent(publication)}` : url;
+}

@@ -4,8 +4,9 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { AdminAPI } from '../client/adminapi.js';
-import { endpoint, pageLink } from '../client/links.js';
+import { AdminAPI } from '../shared/adminapi.js';
+import { endpoint } from '../client/options.js';
+import { pageLink } from '../shared/links.js';
 import { asProblem } from '../client/problem.js';
 import { Credentials } from '../shared/credentials.js';
 import { $, $input, NAME, cloneTemplate, copyOnClick, find, parseLocation, setText, show } from '../shared/ui.js';

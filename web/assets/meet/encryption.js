@@ -6,7 +6,7 @@
 import { Room } from '../client/room/index.js';
 import { announce, writeNotice } from './status.js';
 import { asProblem } from '../client/problem.js';
-import { keyInLink } from '../client/links.js';
+import { keyInLink } from '../shared/links.js';
 import { $, setText, show } from '../shared/ui.js';
 
 const MISMATCH_MS = 3000; // how long the notice outlasts the last dropped frame

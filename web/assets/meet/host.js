@@ -47,7 +47,7 @@ export class Host {
   /**
    * Calls a route below the room's URL.
    * @template [T=unknown]
-   * @param {string} method @param {string} path @param {object} [body] @param {import('../client/adminapi.js').RequestOptions} [options]
+   * @param {string} method @param {string} path @param {object} [body] @param {import('../shared/adminapi.js').RequestOptions} [options]
    * @returns {Promise<T>}
    */
   send(method, path, body, options) {

@@ -3,7 +3,7 @@
  * @module
  */
 import { InviteDialog, canInvite } from '../shared/invites.js';
-import { pageLink } from '../client/links.js';
+import { pageLink } from '../shared/links.js';
 import { $, $input, copyOnClick, setText, show } from '../shared/ui.js';
 
 /** @param {import('./meeting.js').Meeting} meeting @param {import('./host.js').Host} host */

@@ -3,7 +3,7 @@
  * @module
  */
 /** @import { Notice, Room, RoomEventMap } from '../../types/sluice.js' */
-import { AdminAPI } from '../client/adminapi.js';
+import { AdminAPI } from '../shared/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
 import { Media } from './media.js';
 import { parseLocation } from '../shared/ui.js';

@@ -4,7 +4,7 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { TabValue } from '../shared/credentials.js';
-import { pageLink } from '../client/links.js';
+import { pageLink } from '../shared/links.js';
 import { Problem } from '../client/problem.js';
 import { localFileURL } from '../shared/recordingformat.js';
 import { attempt, toast } from './toasts.js';

@@ -2,7 +2,7 @@
  * The parts of /play that /embed does not load: sharing, chat and the live list of publications.
  * @module
  */
-import { AdminAPI } from '../client/adminapi.js';
+import { AdminAPI } from '../shared/adminapi.js';
 import { postMessage } from '../client/room/messages.js';
 import { canInvite } from '../shared/invites.js';
 import { ChatPanel } from '../shared/chatpanel.js';

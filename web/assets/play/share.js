@@ -3,14 +3,14 @@
  * @module
  */
 import { InviteDialog } from '../shared/invites.js';
-import { embedCode, pageLink } from '../client/links.js';
+import { embedCode, pageLink } from '../shared/links.js';
 import { $, $input, copyOnClick, parseLocation, show } from '../shared/ui.js';
 
 /** ShareDialog opens from the Share button. */
 export class ShareDialog {
   /**
    * @param {object} options
-   * @param {import('../client/adminapi.js').AdminAPI} options.api
+   * @param {import('../shared/adminapi.js').AdminAPI} options.api
    * @param {string} options.base
    * @param {string} options.room
    * @param {() => string} options.publication returns the selected publication, or '' for the program

@@ -9,14 +9,15 @@
  * @module
  */
 import { Access } from '../shared/access.js';
-import { AdminAPI } from '../client/adminapi.js';
+import { AdminAPI } from '../shared/adminapi.js';
 import { INSECURE, LevelMeter, canCapture, canShareScreen, capture, noticeForCapture } from '../client/publisher/capture.js';
 import { Credentials } from '../shared/credentials.js';
 import { InviteDialog, canInvite } from '../shared/invites.js';
 import { demandText, layerName } from '../client/layers.js';
 import { sent } from '../client/stats.js';
 import { bitrateText, msText, percentText, plainText, sizeText } from '../client/format.js';
-import { endpoint, pageLink } from '../client/links.js';
+import { endpoint } from '../client/options.js';
+import { pageLink } from '../shared/links.js';
 import { $, $button, $input, $select, NAME, copyOnClick, find, parseLocation, setText, setTitle, show, writeRows } from '../shared/ui.js';
 import { newDiagnostics, note } from '../client/connection.js';
 import { Publisher } from '../client/publisher/index.js';

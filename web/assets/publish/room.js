@@ -2,8 +2,8 @@
  * The audience, the chat and the recording beside the publisher's preview.
  * @module
  */
-import { AdminAPI } from '../client/adminapi.js';
-import { pageLink } from '../client/links.js';
+import { AdminAPI } from '../shared/adminapi.js';
+import { pageLink } from '../shared/links.js';
 import { InfoReader } from '../client/player/info.js';
 import { asProblem } from '../client/problem.js';
 import { postMessage } from '../client/room/messages.js';

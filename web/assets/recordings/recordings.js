@@ -4,7 +4,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { AdminAPI } from '../client/adminapi.js';
+import { AdminAPI } from '../shared/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
 import { asProblem } from '../client/problem.js';
 import { RecordingView } from './view.js';

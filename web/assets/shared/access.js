@@ -3,7 +3,7 @@
  * @module
  */
 import { TabValue } from './credentials.js';
-import { keyInLink } from '../client/links.js';
+import { keyInLink } from './links.js';
 import { encryptedRoom } from '../client/problem.js';
 import { Membership } from '../client/room/membership.js';
 import { guestIdentity, tokenFor } from './password.js';

@@ -3,7 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { embedCode, pageLink } from '../client/links.js';
+import { embedCode, pageLink } from './links.js';
 import { copyOnClick, createElement, setText, show } from './ui.js';
 import { onClick, problemText } from './widgets.js';
 
@@ -22,7 +22,7 @@ export const canInvite = (grants) => grants.includes('admin') || (grants.include
 
 /**
  * @typedef {object} Options
- * @property {import('../client/adminapi.js').AdminAPI} api
+ * @property {import('./adminapi.js').AdminAPI} api
  * @property {string} base
  * @property {string} room
  * @property {(keyof typeof PAGES)[]} pages to show links for

@@ -9,7 +9,7 @@ import { HLSPlayer } from './hlsplayer.js';
 import { asProblem } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
 import { received } from '../stats.js';
-import { endpoint } from '../links.js';
+import { endpoint } from '../options.js';
 import { Player } from './whep.js';
 
 const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN

@@ -5,8 +5,7 @@
 /** @import * as Public from '../../../types/sluice.js' */
 /** @import { Notice, Problem } from '../problem.js' */
 import { withRetry } from '../format.js';
-import { endpoint } from '../links.js';
-import { checkName, serverURL } from '../options.js';
+import { checkName, endpoint, serverURL } from '../options.js';
 import { TokenSource } from '../tokensource.js';
 import { Publisher as WHIPPublisher } from './whip.js';
 

@@ -3,8 +3,8 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { Problem, problemOf } from './problem.js';
-import { fetchWithToken } from './token.js';
+import { Problem, problemOf } from '../client/problem.js';
+import { fetchWithToken } from '../client/token.js';
 
 const TIMEOUT_MS = 8000;
 /** A summary waits for its turn, and for the slowest node. */

@@ -1,19 +1,10 @@
 /**
- * Links to a room's pages and endpoints, and the code that embeds its player.
+ * Links to a room's pages, and the code that embeds its player.
  * @module
  */
 
 /** @returns {string | null} the encryption key in this page's link, which may be malformed, or null if it has none */
 export const keyInLink = () => new URLSearchParams(location.hash.slice(1)).get('key');
-
-/**
- * Returns the WHIP or WHEP URL of a room.
- * @param {string} base @param {'whip' | 'whep'} protocol @param {string} room @param {string} publication "" for the default
- */
-export function endpoint(base, protocol, room, publication) {
-  const url = `${base}${protocol}/${encodeURIComponent(room)}`;
-  return publication ? `${url}/${encodeURIComponent(publication)}` : url;
-}
 
 /**
  * Returns a link to a page. A link from an encrypted call to that call carries its key.
