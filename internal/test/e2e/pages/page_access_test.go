@@ -79,7 +79,7 @@ func TestE2EInviteLink(t *testing.T) {
 	host.SaveScreenshot("invite-dialog")
 
 	guest := s.Open(s.URL + "/meet/call?name=Guest&auto=1&audio=0&" + harness.TinyCamera)
-	guest.WaitText("#refusal", "ask the host for an invite")
+	guest.WaitText("#refusal", "Ask the host for an invite")
 	guest.NavigateBy(fmt.Sprintf(`location.hash = new URL(%q).hash`, link))
 	guest.Until(harness.Tile("Host", "camera") + `?.dataset.frames === 'true' && location.hash === '' && q('#open-invites').hidden`)
 	host.Until(harness.Tile("Guest (guest)", "camera") + `?.dataset.frames === 'true'`)

@@ -33,7 +33,7 @@ func TestE2EPlayerPublications(t *testing.T) {
 	p.Visit(s.URL + "/play/studio")
 	p.WaitText("#notice", "no program is selected")
 	p.WaitText("#choices", "close · "+markup)
-	p.Until(`!q('#stage img, #stage b')`)
+	p.Until(`!q('#stage img:not(#poster), #stage b')`)
 	p.SaveScreenshot("play-no-program")
 	p.Click("#choices [value=close]")
 	p.WaitWidth(160)
