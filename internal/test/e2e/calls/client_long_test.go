@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -257,4 +258,25 @@ func TestE2EClientRinging(t *testing.T) {
 	ann.Run(`await phone.hangUp(`+call+`.id)`, nil)
 	waitVideos(ann, 0)
 	tablet.Until(call + `.state === 'ended' && room.state === 'closed'`)
+}
+
+// A moderator could join under any identity, and a member's room token can renew itself.
+func TestE2EClientRenewsItsToken(t *testing.T) {
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: signingKeyFlags(t)})
+	p := openSite(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), serveSite(t, nil, clientPage(node.URL, "'none'")))
+	claims := fixture.ClaimsWith("ann", "*", auth.Publish, auth.Subscribe, auth.Moderate, auth.Admin)
+	lasting := fixture.Mint(t, claims)
+	harness.RequestWithToken(t, http.MethodPost, node.URL+"/v1/rooms", lasting, `{"name":"board","members":["ann"],"member_proof":"token"}`, http.StatusCreated)
+	for _, room := range []string{"plain", "board"} {
+		claims.Issued, claims.Expires = time.Now(), time.Now().Add(12*time.Second)
+		p.Run(fmt.Sprintf(`window.first = [%q], await enter({room: %q, token: () => first.pop() ?? %q}), window.states = [],
+			room.addEventListener('publishing', ({detail}) => states.push(detail.state)), await room.publish(await camera())`, fixture.Mint(t, claims), room, lasting), nil)
+		p.Until(fmt.Sprintf(`Date.now() > %d`, claims.Expires.Add(3*time.Second).UnixMilli()))
+		var got string
+		p.Run(`[room.participants[0]?.identity, ...states].join(' ')`, &got)
+		if want := "ann connecting connected"; got != want {
+			t.Errorf("%s: got %q after the first token's expiry, want %q", room, got, want)
+		}
+		p.Run(`room.close()`, nil)
+	}
 }

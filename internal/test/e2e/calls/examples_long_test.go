@@ -3,11 +3,9 @@
 package calls_test
 
 import (
-	"bufio"
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -41,21 +39,7 @@ func startBackend(t *testing.T, node, keyFile string) string {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "github.com/sluicemedia/sluice/examples/backend").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v: %s", err, out)
 	}
-	cmd := exec.CommandContext(t.Context(), program, "-listen", "127.0.0.1:0", "-server", node, "-key-file", keyFile)
-	log, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
-	line, err := bufio.NewReader(log).ReadString('\n')
-	_, url, found := strings.Cut(strings.TrimSpace(line), "url=")
-	if !found {
-		t.Fatalf("got %q and %v, want the backend's URL", line, err)
-	}
-	return url
+	return startServer(t, exec.CommandContext(t.Context(), program, "-listen", "127.0.0.1:0", "-server", node, "-key-file", keyFile))
 }
 
 func TestE2EExampleBackend(t *testing.T) {

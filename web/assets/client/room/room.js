@@ -134,10 +134,8 @@ export class Room extends EventTarget {
     call.on('up', () => { if (call.room.known) this.#setState('connected'); });
     call.on('down', () => this.#setState('reconnecting'));
     call.on('event', (event) => {
-      if (event.type === 'snapshot') {
-        this.#model = null;
-        this.#setState('connected');
-      }
+      this.#model = null; // in a crowded room, "change" comes later
+      if (event.type === 'snapshot') this.#setState('connected');
       if (['snapshot', 'room.changed'].includes(event.type) && call.room.waitingRoom && !this.admission) membership.keepAdmission();
       this.#emit('event', event);
     });
