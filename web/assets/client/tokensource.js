@@ -86,7 +86,7 @@ export class TokenSource {
 }
 
 /** @param {Token} source @returns {Promise<string>} @throws {Problem} a failure of the application's function is temporary */
-async function ask(source) {
+export async function ask(source) {
   if (typeof source === 'string') return source;
   let timer = 0;
   try {

@@ -174,7 +174,7 @@ func TestE2EClientErrors(t *testing.T) {
 		{`enter({room: 'secret', token: 'member-key'})`, "room-encrypted"},
 		{`enter({room: 'plain', token: 'member-key', key: ''})`, "key-invalid"},
 		{`enter({room: 'plain', token: 'member-key', key: Room.generateKey()})`, "encryption-failed"},
-		{`enter({room: 'plain', token: () => { throw new URIError(); }})`, "URIError"},
+		{`enter({room: 'plain', token: () => { throw new URIError(); }})`, "token-unavailable"},
 		{`Promise.all([enter({room: 'plain', token: 'member-key'}), room.close()])`, "AbortError"},
 		{`room.send('hello')`, "InvalidStateError"},
 		{`enter({room: 'plain', token: 'watch-key'})`, ""},

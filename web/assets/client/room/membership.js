@@ -7,6 +7,7 @@ import { Backoff } from '../backoff.js';
 import { Problem, asProblem, problemOf } from '../problem.js';
 import { screenOf } from './roster.js';
 import { bearer, fetchWithToken, trackToken } from '../token.js';
+import { ask } from '../tokensource.js';
 
 const JOIN_TIMEOUT_MS = 10000;
 const WAIT_TIMEOUT_MS = 20000; // the node holds a request for 8 s
@@ -155,7 +156,7 @@ export class Membership extends EventTarget {
    * @throws {Problem}
    */
   async join(token = '') {
-    const sent = token || (typeof this.#userToken === 'function' ? await this.#userToken() : this.#userToken);
+    const sent = token || await ask(this.#userToken);
     this.#body.identity ||= (sent && await identityOf(this.#base, sent)) || identityFor(this.#body.name ?? '');
     // Renewal uses only the room token, which bypasses a room lock and is cheaper to check than a password.
     const body = token ? this.#body : { ...this.#body, ...this.#proof, previous: this.#previous || undefined };

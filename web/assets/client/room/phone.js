@@ -11,6 +11,7 @@ import { Problem, problemOf } from '../problem.js';
 import { Room, callOf } from './room.js';
 import { RoomEvents } from '../roomevents.js';
 import { fetchWithToken } from '../token.js';
+import { ask } from '../tokensource.js';
 
 const MAX_CALLS = 200; // ended calls are remembered, to ignore their late events
 const REQUEST_TIMEOUT_MS = 8000;
@@ -51,6 +52,7 @@ export class Phone extends EventTarget {
   constructor({ server, token, watch = [] }) {
     super();
     this.#base = serverURL(server);
+    if (typeof token !== 'string' && typeof token !== 'function') throw new TypeError('sluice: "token" must be a string or a function');
     this.#source = token;
     this.watch(watch);
   }
@@ -84,7 +86,7 @@ export class Phone extends EventTarget {
   }
 
   async #renewToken() {
-    this.#token = typeof this.#source === 'function' ? await this.#source() : this.#source;
+    this.#token = await ask(this.#source);
   }
 
   /** Opens a stream with a new token. The application's backend may be down for a while. */
