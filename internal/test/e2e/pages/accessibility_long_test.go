@@ -1,0 +1,128 @@
+//go:build e2e && long && linux
+
+package pages_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+)
+
+// audit runs all default rules of axe-core on what the page shows, at two sizes and in both themes.
+func (p adminPage) audit(name string) {
+	p.t.Helper()
+	var loaded bool
+	if p.Run(`'axe' in window`, &loaded); !loaded {
+		source, err := os.ReadFile(filepath.Join(gatewaytest.Root(p.t), "web", "node_modules", "axe-core", "axe.min.js"))
+		if err != nil {
+			p.t.Fatalf("%v: run scripts/deps js", err)
+		}
+		p.Eval("(() => {"+string(source)+"\n})()", nil)
+	}
+	for _, size := range [][2]int64{{1280, 800}, {390, 844}} {
+		p.Resize(size[0], size[1])
+		for _, theme := range []string{"dark", "light"} {
+			p.PreferColorScheme(theme)
+			p.Until(`!document.getAnimations().some((a) => a instanceof CSSTransition)`)
+			view := fmt.Sprintf("%s-%d-%s", name, size[0], theme)
+			var faults []string
+			p.Run(`(await axe.run({resultTypes: ['violations']})).violations.flatMap((v) => v.nodes.map((n) => [v.id, n.target, n.failureSummary].join(': ')))`, &faults)
+			if len(faults) > 0 {
+				p.t.Errorf("%s:\n%s", view, strings.Join(faults, "\n"))
+			}
+			if os.Getenv("SLUICE_SHOTS") != "" {
+				p.Screenshot(view)
+			}
+		}
+	}
+	p.checkClean()
+}
+
+// openListedShow returns the start page of a node with a live, listed room "show". The tab has not signed in.
+func openListedShow(t *testing.T, options ...func(*gateway.Config)) adminPage {
+	t.Helper()
+	posters := httptest.NewServer(http.FileServer(http.Dir(filepath.Join(gatewaytest.Root(t), "docs", "images"))))
+	t.Cleanup(posters.Close)
+	n := startAdminNode(t, append(options, withEncoderPorts, fixture.WithRecording)...)
+	p := openAdmin(t, n.URL())
+	p.call("POST", "/v1/rooms", `{"name":"show","title":"Town hall","poster":"`+posters.URL+`/admin.png","public":true,"listed":true,"hls":true,"record":"auto"}`)
+	p.call("POST", "/v1/rooms", `{"name":"later","title":"`+hostileText+`","public":true,"listed":true}`)
+	harness.KeyedShow{URL: n.URL()}.Publish(t, "show", "owner-key", 160)
+	p.WaitText(".stream", "Live")
+	p.Until(`q('.stream img').naturalWidth > 0 && q('#tools').hidden`)
+	return p
+}
+
+func TestE2EAccessibleAdmin(t *testing.T) {
+	p := openListedShow(t)
+	p.audit("start")
+	p.Visit("/admin")
+	p.WaitText("#ask-title", "token")
+	p.audit("sign-in")
+	p.SubmitToken("owner-key")
+	p.WaitText("[data-room=show] .sessions", "publishes")
+	p.Click("[data-room=show] .more-actions")
+	p.audit("rooms")
+	for _, button := range []string{".links", ".invite", ".access", "#new-meeting", "#new-camera", "#new-broadcast"} {
+		p.Run(`q('dialog[open]')?.close()`, nil)
+		p.Click(button)
+		p.Until(`q('dialog[open]') !== null`)
+		p.audit(button[1:])
+	}
+	p.Click("#task-create")
+	p.WaitText("#ready-state", "Waiting")
+	p.audit("ready")
+	p.Click("#ready-done")
+	for view, content := range map[string]string{"analytics": "#report", "nodes": ".node", "webhooks": "#no-webhooks", "revocations": "#no-revocations"} {
+		p.Click("[data-view=" + view + "]")
+		p.WaitText(content, "")
+		p.audit(view)
+	}
+	p.Visit("/")
+	p.WaitText(".room-row", "Town hall")
+	p.audit("start-signed-in")
+}
+
+func TestE2EAccessibleRoomPages(t *testing.T) {
+	p := openListedShow(t)
+	const owner = harness.TinyCamera + "#token=owner-key"
+	const hasVideo = `[...document.querySelectorAll('video')].some((video) => video.videoWidth > 0)`
+	for _, page := range []struct{ name, path, ready string }{
+		{"play", "/play/show", hasVideo},
+		{"play-private", "/play/private", `q('#token').checkVisibility()`},
+		{"embed", "/embed/show", hasVideo},
+		{"publish", "/publish/later?" + owner, `q('#state').checkVisibility()`},
+		{"publish-live", "/publish/later?auto=1&" + owner, `q('#pill').dataset.tone === 'live'`},
+		{"lobby", "/meet/team?" + owner, hasVideo},
+		{"meet", "/meet/show?name=Ann&auto=1&" + owner, `q('#state').textContent === 'In the call'`},
+		{"call", "/call?" + owner, `document.title.startsWith('Call')`},
+		{"recordings", "/recordings/show?" + owner, `q('.recording') !== null`},
+		{"problem", "/problems/not-live", `q('h1') !== null`},
+	} {
+		p.Visit(page.path)
+		p.Until(page.ready)
+		p.audit(page.name)
+	}
+}
+
+// TestE2EAccessibleBrand uses a color that is not legible as it is.
+func TestE2EAccessibleBrand(t *testing.T) {
+	p := openListedShow(t, func(c *gateway.Config) {
+		c.BrandName, c.BrandColor, c.BrandLogo = hostileText, "#ff6a00", filepath.Join(gatewaytest.Root(t), "docs", "images", "admin.png")
+	})
+	p.WaitText(".brand", hostileText)
+	p.audit("brand-start")
+	p.Visit("/admin?view=nodes#token=owner-key")
+	p.WaitText(".node .state", "Up")
+	p.Until(fmt.Sprintf(`document.title === %q`, "Nodes · "+hostileText))
+	p.audit("brand-nodes")
+}
