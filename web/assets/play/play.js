@@ -46,7 +46,9 @@ let firstRejection;
 
 const mode = /** @type {const} */ (['webrtc', 'hls']).find((name) => name === query.get('mode'));
 const publication = mode === 'hls' ? '' : query.get('publication') ?? '';
+/** @returns {Promise<string>} */
 const getToken = async () => {
+  if (player.state === 'paused' && credentials.invite) throw new Error('an invite is not redeemed only for the poster');
   token = await access.token();
   return token;
 };
