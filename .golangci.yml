@@ -90,7 +90,7 @@ linters:
     rules:
       - text: 'net\.Listen(Packet)? must not be called' # sockets opened at start need no deadline
         linters: [noctx]
-      - path: (_test\.go|^main\.go|^examples/|^gateway/gatewaytest/|^internal/test/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
+      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^internal/test/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
         # bodyclose and contextcheck do not see through recorders and helpers.
         linters: [bodyclose, containedctx, contextcheck, forbidigo, funlen, gosec, noctx, unparam]
       # These goroutines outlive the call that starts them and end with the session.
