@@ -366,7 +366,7 @@ paths:
       tags: [media]
       summary: Report a WHEP player's quality
       description: |
-        For analytics (docs/player-reports.md). A node that wants reports links to this URL in its 201, with the relation
+        For analytics (docs/clients.md#player-reports). A node that wants reports links to this URL in its 201, with the relation
         `https://github.com/sluicemedia/sluice#player-reports`. A session may send one report a second, with bursts of 5.
       security: [{}, { bearer: [] }]
       requestBody:
@@ -469,7 +469,7 @@ paths:
       summary: Report an HLS player's quality
       description: |
         Requires the same access as `index.m3u8`. For analytics, the first report with a value of `player` starts a viewer's session,
-        which ends with `final` or 45 seconds after its last report. The errors are `hls-off`, and 429 beyond the limits in docs/player-reports.md.
+        which ends with `final` or 45 seconds after its last report. The errors are `hls-off`, and 429 beyond the limits in docs/clients.md#player-reports.
       requestBody:
         required: true
         content:
@@ -918,7 +918,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/joined" }
         "202":
-          description: The room has a waiting room. POST to `wait` with the ticket until a moderator decides (docs/calls.md).
+          description: The room has a waiting room. POST to `wait` with the ticket until a moderator decides (docs/meetings.md).
           content:
             application/json:
               schema:
@@ -1575,7 +1575,7 @@ paths:
               properties:
                 publication: { type: string, pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "Record only this publication. Default: all current and future publications, each in its own file." }
                 layers: { type: string, enum: ["", best, all], description: "Simulcast layers to record: the best one received (default), or all, each in its own file." }
-                compose: { type: string, enum: ["", grid, speaker], description: "Also render one MP4 of all publications, in this layout, when the recording ends (docs/composite.md). A node without ffmpeg responds with 503 and records nothing." }
+                compose: { type: string, enum: ["", grid, speaker], description: "Also render one MP4 of all publications, in this layout, when the recording ends (docs/recording.md#compose-one-video). A node without ffmpeg responds with 503 and records nothing." }
             example: { publication: main }
       responses:
         "201":
@@ -2091,7 +2091,7 @@ paths:
     get:
       tags: [rooms]
       summary: Show the state of a direct call
-      description: Requires `moderate` or `admin`. The room's field `direct` allows direct calls; see docs/direct-calls.md.
+      description: Requires `moderate` or `admin`. The room's field `direct` allows direct calls; see docs/meetings.md#direct-meetings.
       responses: &directResponses
         "200":
           description: The mode, its reason and limit, and the peers' last reports.
@@ -2135,7 +2135,7 @@ paths:
       summary: Report the quality of a publication that arrives directly
       description: |
         Requires the same grants as the room's events, and the `participant_key` of the caller's stream. It starts and ends a viewer's
-        session as the reports of HLS do. The errors are 409 `direct-off` and `not-a-participant`, and 429 beyond the limits in docs/player-reports.md.
+        session as the reports of HLS do. The errors are 409 `direct-off` and `not-a-participant`, and 429 beyond the limits in docs/clients.md#player-reports.
       parameters: [*participantKey]
       requestBody:
         required: true
@@ -2976,7 +2976,7 @@ components:
         transport: { type: string, enum: [udp, tcp, relay] }
         layer:
           type: object
-          description: The video layer that a viewer receives, and why (docs/adaptation.md).
+          description: The video layer that a viewer receives, and why (docs/clients.md#bandwidth-adaptation).
           required: [rid, width, height, paused, auto, cause, estimate, feedback]
           properties:
             rid: { type: string, description: Empty without simulcast. }
@@ -3025,7 +3025,7 @@ components:
           enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, audience.changed, quality.changed, direct.changed, mode.changed, path.changed, room.changed, source.changed, destination.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
         data:
           type: object
-          description: Depends on `type`; see docs/events.md.
+          description: Depends on `type`; see docs/clients.md#room-events.
     remote:
       type: object
       description: A source or a destination.
@@ -3097,7 +3097,7 @@ components:
       required: [state, reason]
       properties:
         state: &mixState { type: string, enum: ["off", idle, muted, starting, running, unavailable], description: "`off`: the room has no mix, or the source has no such track. `idle`: no source is live, or this one is not. `muted`: only for a track." }
-        reason: &mixReason { type: [string, "null"], description: "Why the state is `unavailable`, or why a running mix keeps its previous height; docs/mixing.md lists the codes." }
+        reason: &mixReason { type: [string, "null"], description: "Why the state is `unavailable`, or why a running mix keeps its previous height; docs/broadcast.md#mix-several-publications lists the codes." }
         detail: &mixDetail { type: string, description: The reason as a sentence. }
     mixStatus:
       type: object

@@ -15,7 +15,7 @@ type Config struct {
 	HTTP          string        `name:"http" group:"Network" default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Listen address for WHIP, WHEP, the control API and the pages. Port 0 selects a free port."`
 	TLSCert       string        `name:"tls-cert" group:"HTTPS" placeholder:"FILE" reload:"yes" help:"PEM certificate chain; enables HTTPS on --http. Reloaded when the file changes."`
 	TLSKey        string        `name:"tls-key" group:"HTTPS" placeholder:"FILE" reload:"yes" help:"PEM private key of --tls-cert."`
-	ACMEDomains   []string      `name:"acme-domains" group:"HTTPS" placeholder:"NAME,..." help:"Host names to obtain and renew certificates for with ACME; enables HTTPS on --http. For each name, port 443 must reach --http, or port 80 must reach --http-redirect. Setting this accepts the CA's terms of service (docs/https.md)."`
+	ACMEDomains   []string      `name:"acme-domains" group:"HTTPS" placeholder:"NAME,..." help:"Host names to obtain and renew certificates for with ACME; enables HTTPS on --http. For each name, port 443 must reach --http, or port 80 must reach --http-redirect. Setting this accepts the CA's terms of service (docs/production.md#https)."`
 	ACMEEmail     string        `name:"acme-email" group:"HTTPS" placeholder:"ADDRESS" help:"Contact email address for the ACME account."`
 	ACMEDirectory string        `name:"acme-directory" group:"HTTPS" default:"https://acme-v02.api.letsencrypt.org/directory" placeholder:"URL" help:"ACME directory URL of the certificate authority."`
 	ACMECA        string        `name:"acme-ca" group:"HTTPS" placeholder:"FILE" help:"PEM root certificates that verify --acme-directory, for a private CA. Empty: the system roots."`
@@ -155,7 +155,7 @@ type Config struct {
 	AnalyticsCountries  string `name:"analytics-countries" group:"Analytics" placeholder:"FILE" reload:"yes" help:"Database in MaxMind format (.mmdb) that gives the country of a client's address. Reloaded when the file changes. Empty: countries are unknown."`
 	AnalyticsIdentities string `name:"analytics-identities" group:"Analytics" default:"hash" enum:"hash,plain,omit" placeholder:"MODE" help:"How identities appear in exported events. hash: as a keyed hash that is equal on all nodes. plain: unchanged. omit: not at all."`
 
-	AnalyticsStore string `name:"analytics-store" group:"Analytics" placeholder:"DIR|URL" help:"Destination of analytics events as Parquet files: a directory, s3://bucket/prefix, or https://host/bucket/prefix (docs/parquet.md). Empty: none."`
+	AnalyticsStore string `name:"analytics-store" group:"Analytics" placeholder:"DIR|URL" help:"Destination of analytics events as Parquet files: a directory, s3://bucket/prefix, or https://host/bucket/prefix (docs/analytics.md#parquet). Empty: none."`
 
 	AnalyticsStoreEndpoint string        `name:"analytics-store-endpoint" group:"Analytics" placeholder:"URL" help:"Endpoint of an s3:// --analytics-store. Empty: Amazon S3."`
 	AnalyticsStoreRegion   string        `name:"analytics-store-region" group:"Analytics" placeholder:"NAME" help:"Region of the bucket of --analytics-store. Empty: queried from the server."`
@@ -163,7 +163,7 @@ type Config struct {
 	AnalyticsStoreInterval time.Duration `name:"analytics-store-interval" group:"Analytics" default:"5m" placeholder:"DURATION" help:"How long events are collected for one Parquet file, from 1s to 24h. A busy node writes earlier."`
 	AnalyticsStoreBacklog  Size          `name:"analytics-store-backlog" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events that wait in --data for --analytics-store, at least 1MiB. Beyond it the oldest of the largest room are dropped."`
 
-	KafkaBrokers []string `name:"kafka-brokers" group:"Analytics" placeholder:"HOST:PORT,..." help:"Kafka brokers that receive analytics events (docs/kafka.md). Empty: none."`
+	KafkaBrokers []string `name:"kafka-brokers" group:"Analytics" placeholder:"HOST:PORT,..." help:"Kafka brokers that receive analytics events (docs/analytics.md#kafka). Empty: none."`
 	KafkaTopic   string   `name:"kafka-topic" group:"Analytics" default:"sluice.events" placeholder:"NAME" help:"Topic of the analytics events."`
 
 	KafkaOutboxSize   Size   `name:"kafka-outbox-size" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events in --data that wait for Kafka. Beyond it, the oldest of the largest room are dropped."`

@@ -32,12 +32,12 @@ func (o option) sample() string {
 	return fmt.Sprintf("\n# %s\n#%s: %s\n", strings.Join(lines, "\n# "), o.name, quoteYAML(o.def))
 }
 
-// formats is the part of docs/configuration.md about checks, values and files.
+// formats is the part of docs/reference/configuration.md about checks, values and files.
 //
 //go:embed formats.txt
 var formats string
 
-// Markdown returns the contents of docs/configuration.md.
+// Markdown returns the contents of docs/reference/configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration
@@ -81,7 +81,7 @@ A node warns if every user of the machine can write one of its files.
 	return b.String()
 }
 
-// tableRow returns the setting's row in docs/configuration.md.
+// tableRow returns the setting's row in docs/reference/configuration.md.
 func (o option) tableRow() string {
 	def, changes, key := "none", "restart", ""
 	if o.def != "" {

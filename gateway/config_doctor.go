@@ -32,7 +32,7 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		HLSJS:          c.hlsjsSource(),
 	}
 	for _, w := range c.inputWarnings() {
-		n.AccessWarnings = append(n.AccessWarnings, doctor.Result{Verdict: doctor.Warning, Seen: w.Error(), Remedy: "correct the file or setting: docs/configuration.md"})
+		n.AccessWarnings = append(n.AccessWarnings, doctor.Result{Verdict: doctor.Warning, Seen: w.Error(), Remedy: "correct the file or setting: docs/reference/configuration.md"})
 	}
 	servers, _, err := iceserver.Load(c.ICEServersFile)
 	if err == nil { // startupErrors has reported the error

@@ -181,7 +181,7 @@ func TestSampleMatchesDefaults(t *testing.T) {
 }
 
 func TestDocsAreGenerated(t *testing.T) {
-	path, want := filepath.Join("..", "docs", "configuration.md"), gateway.Markdown()
+	path, want := filepath.Join("..", "docs", "reference", "configuration.md"), gateway.Markdown()
 	if *update {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
@@ -195,7 +195,7 @@ func TestDocsAreGenerated(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/configuration.md is out of date: run go test ./gateway -run Docs -update")
+		t.Error("docs/reference/configuration.md is out of date: run go test ./gateway -run Docs -update")
 	}
 	for _, o := range []string{"--http", "SLUICE_AUTH_TOKEN_FILE", "--drain-deadline"} {
 		if !strings.Contains(want, o) {

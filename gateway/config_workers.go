@@ -40,7 +40,7 @@ func (c *Config) expectsFFmpeg() bool {
 // examineFFmpeg probes ffmpeg and runs the trial encode. ffmpeg is optional, so a problem
 // is a fault only if the settings expect it to work.
 func (c *Config) examineFFmpeg(ctx context.Context) []doctor.Result {
-	const install = "install ffmpeg 5.1 or newer, or correct --ffmpeg: docs/transcoding-nodes.md"
+	const install = "install ffmpeg 5.1 or newer, or correct --ffmpeg: docs/transcoding.md#capacity"
 	tool, failure := ffmpeg.New(c.FFmpeg, nil), doctor.Warning
 	if c.expectsFFmpeg() {
 		failure = doctor.Fault
@@ -59,7 +59,7 @@ func (c *Config) examineFFmpeg(ctx context.Context) []doctor.Result {
 	trial := doctor.Result{Verdict: doctor.OK, Target: cmp.Or(c.TranscodeEncoder, encoder.DefaultEncoder)}
 	if speed, err := local.Speed(ctx, frames.H264); err != nil {
 		trial.Verdict, trial.Seen = failure, err.Error()
-		trial.Remedy = "check --transcode-encoder, --transcode-encoder-args and the access to the device: docs/transcoding-nodes.md"
+		trial.Remedy = "check --transcode-encoder, --transcode-encoder-args and the access to the device: docs/transcoding.md#capacity"
 	} else {
 		trial.Seen = speed.String()
 	}

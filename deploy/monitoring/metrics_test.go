@@ -28,7 +28,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/metrics.md")
+var update = flag.Bool("update", false, "rewrite docs/reference/metrics.md")
 
 var (
 	// selector matches a metric in PromQL, and its label matchers.
@@ -142,13 +142,13 @@ func collect(t *testing.T) catalog {
 
 const pageIntro = `# Metrics
 
-Generated from what running nodes export; do not edit. [monitoring.md](monitoring.md) explains how to scrape them, and has the dashboard and the alerts.
+Generated from what running nodes export; do not edit. [monitoring.md](../monitoring.md) explains how to scrape them, and has the dashboard and the alerts.
 
 Each node reports only itself, and its counters restart at 0 with the process. No label holds a room, a session or a client's address.
 Nodes also export the standard ` + "`go_*` and `process_*`" + ` metrics of the Prometheus Go client.
 `
 
-// markdown returns the content of docs/metrics.md.
+// markdown returns the content of docs/reference/metrics.md.
 func (c catalog) markdown() string {
 	sections := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c)) {
@@ -212,12 +212,12 @@ func TestMetrics(t *testing.T) {
 	c := collect(t)
 
 	t.Run("reference", func(t *testing.T) {
-		const page = "../../docs/metrics.md"
+		const page = "../../docs/reference/metrics.md"
 		if *update {
 			must(t, os.WriteFile(page, []byte(c.markdown()), 0o644))
 		}
 		if readFile(t, page) != c.markdown() {
-			t.Error("docs/metrics.md is stale: run go test -tags=e2e ./deploy/monitoring -run TestMetrics -update")
+			t.Error("docs/reference/metrics.md is stale: run go test -tags=e2e ./deploy/monitoring -run TestMetrics -update")
 		}
 	})
 	t.Run("source", func(t *testing.T) {

@@ -43,7 +43,7 @@ func TestHelpOfEveryCommand(t *testing.T) {
 	t.Parallel()
 	nodes := allCommands(t)
 	man := strings.NewReplacer(`\-`, "-", `\:`, "").Replace(manPage(nodes[0]))
-	manual, err := os.ReadFile("../../docs/cli.md")
+	manual, err := os.ReadFile("../../docs/reference/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestHelpOfEveryCommand(t *testing.T) {
 			}
 		}
 		if !strings.Contains(man, path) || !strings.Contains(string(manual), path) {
-			t.Errorf("%s is missing from the man page or docs/cli.md", path)
+			t.Errorf("%s is missing from the man page or docs/reference/cli.md", path)
 		}
 		for _, flag := range node.Flags {
 			if node.Parent != nil && (flag.Help == "" || !strings.Contains(man, flagSyntax(flag))) {

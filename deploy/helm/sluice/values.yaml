@@ -16,7 +16,7 @@ image:
   # Where you pushed the image, such as registry.example.org/sluice. There is no public image.
   repository: sluice
   # Empty: the appVersion of the chart. Quote a tag such as "1.10", which YAML would read as a fraction.
-  # Transcoding needs an image that was built with --target ffmpeg: see docs/transcoding-nodes.md.
+  # Transcoding needs an image that was built with --target ffmpeg: see docs/transcoding.md#capacity.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -90,7 +90,7 @@ secrets:
   # grants, and keeps it, also after helm uninstall. As with caSecret, set this if the chart is rendered without
   # access to Kubernetes.
   existing: ""
-  # Maps a setting (docs/configuration.md) to a key of that Secret. Further examples:
+  # Maps a setting (docs/reference/configuration.md) to a key of that Secret. Further examples:
   #   auth-key-file: jwt.pem
   #   webhook-secret-file: webhook
   files:
@@ -100,7 +100,7 @@ secrets:
 # The auth-* entries of secrets.files are then ignored.
 open: false
 
-# Further settings of docs/configuration.md, by their keys:
+# Further settings of docs/reference/configuration.md, by their keys:
 #   record-keep: 720h
 #   log-level: debug
 # The chart sets the node's name, addresses and data directory. It ignores such keys here, with a warning.
@@ -149,7 +149,7 @@ service:
 ingress:
   enabled: false
   className: ""
-  # The controller must not buffer responses or close idle streams: see docs/reverse-proxy.md. For ingress-nginx:
+  # The controller must not buffer responses or close idle streams: see docs/production.md#behind-a-reverse-proxy. For ingress-nginx:
   #   nginx.ingress.kubernetes.io/proxy-buffering: "off"
   #   nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
   annotations: {}

@@ -78,7 +78,7 @@ func TestDocumentedQueries(t *testing.T) {
 		{Version: 2, Time: midnight, Type: "session.started", Room: "café", Role: "viewer"},
 	}))
 
-	page, err := os.ReadFile("../../../docs/parquet.md")
+	page, err := os.ReadFile("../../../docs/analytics.md")
 	must(t, err)
 	var script strings.Builder
 	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllSubmatch(page, -1) {
@@ -104,9 +104,11 @@ func TestDocumentedQueries(t *testing.T) {
 			t.Errorf("query %d: got %s, want %s", i+1, got[i], want[i])
 		}
 	}
+	reference, err := os.ReadFile("../../../docs/reference/analytics.md")
+	must(t, err)
 	for _, column := range parquet.SchemaOf(row{}).Fields() {
-		if !strings.Contains(string(page), "`"+column.Name()+"`") {
-			t.Errorf("the page does not name the column %s", column.Name())
+		if !strings.Contains(string(reference), "`"+column.Name()+"`") {
+			t.Errorf("the reference does not name the column %s", column.Name())
 		}
 	}
 }

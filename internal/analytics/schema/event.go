@@ -1,5 +1,5 @@
 // Package schema defines the analytics event, which the roll-ups count and which Kafka and
-// Parquet export. docs/analytics-events.md describes it for users.
+// Parquet export. docs/analytics.md#events describes it for users.
 //
 // Within a Version, types and fields may be added. None is removed or changes its meaning.
 package schema

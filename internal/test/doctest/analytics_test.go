@@ -5,7 +5,7 @@ package doctest
 import "testing"
 
 func TestManualAnalytics(t *testing.T) {
-	p := openPage(t, "docs/analytics.md")
+	p := openPage(t, "docs/analytics.md", "Get a summary")
 	p.node("sluice")
 	p.publish(local, "demo", "anything")
 	p.awaitBody(local+"/v1/analytics/summary", "", `"publisher_sessions":1`)

@@ -5,8 +5,8 @@ package doctest
 import "testing"
 
 func TestManualCalls(t *testing.T) {
-	p := openPage(t, "docs/calls.md")
-	p.serve("--auth-token-file")
+	p := openPage(t, "docs/meetings.md", "The waiting room")
+	p.serve("sluice init")
 	p.run("rooms create")
 	p.run("waiting admit", `bob +no `, `"subscribe"`)
 }

@@ -88,3 +88,22 @@ func TestShellSyntax(t *testing.T) {
 		}
 	}
 }
+
+// TestSectionsAreCovered checks that the tests that share a page leave out no example.
+func TestSectionsAreCovered(t *testing.T) {
+	call, covered := regexp.MustCompile(`openPage\(t, "([^"]+)",((?:\s*"[^"]*",?)+)`), map[string]string{}
+	for _, name := range sourceFiles(t) {
+		if strings.HasPrefix(name, "internal/test/doctest/") {
+			for _, m := range call.FindAllStringSubmatch(readFile(t, name), -1) {
+				covered[m[1]] += m[2]
+			}
+		}
+	}
+	for name, sections := range covered {
+		for _, b := range parseMarkdown(readFile(t, name)).blocks {
+			if b.isShell() && !strings.Contains(sections, `"`+b.section+`"`) {
+				t.Errorf("%s:%d: no test opens the section %q", name, b.line, b.section)
+			}
+		}
+	}
+}

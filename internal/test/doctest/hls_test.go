@@ -11,7 +11,7 @@ import (
 )
 
 func TestManualHLS(t *testing.T) {
-	p := openPage(t, "docs/hls.md")
+	p := openPage(t, "docs/hls.md", "Turn HLS on", "Access")
 	node := p.node("sluice")
 	p.run(`"hls":true`, `"hls":"http://127.0.0.1:8080/hls/show/index.m3u8"`)
 	p.publish(local, "show", "none")
@@ -28,7 +28,7 @@ func TestManualHLS(t *testing.T) {
 }
 
 func TestManualCDN(t *testing.T) {
-	p := openPage(t, "docs/cdn.md")
+	p := openPage(t, "docs/hls.md", "Behind a CDN")
 	unindent := regexp.MustCompile(`(?m)^ +`)
 	if block := p.take("nginx", "location"); !strings.Contains(unindent.ReplaceAllString(readFile(t, "deploy/nginx/nginx.conf"), ""), unindent.ReplaceAllString(block, "")) {
 		t.Error("the page's block differs from deploy/nginx/nginx.conf")
@@ -40,5 +40,4 @@ func TestManualCDN(t *testing.T) {
 	p.start("nginx -p")
 	p.awaitBody("http://localhost:8081/hls/show/index.m3u8", "", "#EXTM3U")
 	p.run("x-cache", "HIT")
-	p.skip("make e2e", "those tests run by themselves")
 }

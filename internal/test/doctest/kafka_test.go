@@ -10,7 +10,7 @@ import (
 )
 
 func TestManualKafka(t *testing.T) {
-	p := openPage(t, "docs/kafka.md")
+	p := openPage(t, "docs/analytics.md", "Kafka")
 	p.skip("kafka-1.example.org", "it needs brokers with public certificates")
 	backlog := p.take("sh", "mkdir backlog")
 

@@ -79,17 +79,41 @@ func TestReferences(t *testing.T) {
 func TestEveryPageIsListed(t *testing.T) {
 	_, table, _ := strings.Cut(readFile(t, "README.md"), "\n## Documentation\n")
 	table, _, _ = strings.Cut(table, "\n## ")
-	pages, decisions := parseMarkdown(table).links(), parseMarkdown(readFile(t, "docs/adr/README.md")).links()
+	pages := parseMarkdown(table).links()
 	for _, name := range markdownFiles(t) {
 		switch dir, file := path.Split(name); {
-		case dir == "docs/adr/" && file != "README.md":
-			if !slices.Contains(decisions, file) {
-				t.Errorf("docs/adr/README.md does not list %s", file)
+		case strings.HasPrefix(readFile(t, name), "Moved to "):
+		case (dir == "docs/adr/" || dir == "docs/reference/") && file != "README.md":
+			if !slices.Contains(parseMarkdown(readFile(t, dir+"README.md")).links(), file) {
+				t.Errorf("%sREADME.md does not list %s", dir, file)
 			}
 		case name != "README.md" && (dir == "" || strings.HasPrefix(dir, "docs/")):
 			if !slices.Contains(pages, name) {
 				t.Errorf("the table of README.md does not list %s", name)
 			}
 		}
+	}
+}
+
+// TestReleasedLinks checks the pages that released programs name in their help, errors and API.
+func TestReleasedLinks(t *testing.T) {
+	for page := range strings.FieldsSeq(`access adaptation analytics authentication calls cluster composite configuration direct-calls events hls
+		https kafka kubernetes mixing monitoring parquet performance player-reports recording reverse-proxy ringing transcoding-nodes turn webhooks`) {
+		if err := checkLink(os.DirFS(repository), "README.md", "docs/"+page+".md"); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestGuidesStayShort(t *testing.T) {
+	const limit = 45_000
+	words := 0
+	for _, name := range markdownFiles(t) {
+		if path.Dir(name) == "docs" {
+			words += len(strings.Fields(readFile(t, name)))
+		}
+	}
+	if words > limit {
+		t.Errorf("the guides have %d words, want at most %d", words, limit)
 	}
 }

@@ -17,9 +17,14 @@ const repository = "../../.."
 
 // block is a fenced code block.
 type block struct {
-	line     int // of the opening fence
+	line     int    // of the opening fence
+	section  string // the heading of level 2 above it, or ""
 	language string
 	code     string
+}
+
+func (b block) isShell() bool {
+	return slices.Contains([]string{"sh", "bash", "shell", "console", ""}, b.language)
 }
 
 // document is a Markdown file, split into prose and code.
@@ -31,18 +36,22 @@ type document struct {
 func parseMarkdown(text string) document {
 	var d document
 	var open *block
+	section := ""
 	for i, line := range strings.Split(text, "\n") {
 		language, isFence := strings.CutPrefix(strings.TrimSpace(line), "```")
 		prose := ""
 		switch {
 		case isFence && open == nil:
-			open = &block{line: i + 1, language: language}
+			open = &block{line: i + 1, section: section, language: language}
 		case isFence:
 			d.blocks, open = append(d.blocks, *open), nil
 		case open != nil:
 			open.code += line + "\n"
 		default:
 			prose = line
+			if title, ok := strings.CutPrefix(line, "## "); ok {
+				section = title
+			}
 		}
 		d.prose = append(d.prose, prose)
 	}
@@ -140,7 +149,7 @@ func TestParseMarkdown(t *testing.T) {
 	if got, want := d.links(), []string{"a.md", "b.png", "c.png", "d.md#e", "f.md"}; !slices.Equal(got, want) {
 		t.Errorf("got the links %q, want %q", got, want)
 	}
-	if want := []block{{2, "sh", "# comment [x](code.md)\n"}}; !slices.Equal(d.blocks, want) {
+	if want := []block{{2, "", "sh", "# comment [x](code.md)\n"}}; !slices.Equal(d.blocks, want) {
 		t.Errorf("got the blocks %v, want %v", d.blocks, want)
 	}
 }

@@ -7,8 +7,18 @@ import (
 	"testing"
 )
 
+func TestManualBroadcast(t *testing.T) {
+	p := openPage(t, "docs/broadcast.md", "A first broadcast", "Choose the program", "Take the audio from another publication", "Backup publisher")
+	p.node("sluice")
+	p.run("rooms create")
+	p.run("--program stage")
+	p.run("--program-audio")
+	p.run("--backup")
+	p.awaitBody(local+"/v1/rooms/show", "", `"program_audio":"commentary"`)
+}
+
 func TestManualMixing(t *testing.T) {
-	p := openPage(t, "docs/mixing.md")
+	p := openPage(t, "docs/broadcast.md", "Mix several publications", "Thumbnails")
 	p.node("sluice")
 	p.run("rooms create")
 	p.start("for source in")

@@ -18,8 +18,9 @@ type page struct {
 	blocks []block // those not yet taken
 }
 
-// openPage starts a parallel test of a page, on a new machine at serverAddress.
-func openPage(t *testing.T, name string) *page {
+// openPage starts a parallel test of a page, on a new machine at serverAddress. Given
+// headings of level 2, it covers only their sections.
+func openPage(t *testing.T, name string, sections ...string) *page {
 	t.Helper()
 	t.Parallel()
 	d := parseMarkdown(readFile(t, name))
@@ -28,13 +29,16 @@ func openPage(t *testing.T, name string) *page {
 			t.Errorf("%s:%d: got an indented code block, want a fenced one", name, i+1)
 		}
 	}
+	if len(sections) > 0 {
+		d.blocks = slices.DeleteFunc(d.blocks, func(b block) bool { return !slices.Contains(sections, b.section) })
+	}
 	p := &page{machine: newNetwork(t).machine("server", serverAddress), name: name, blocks: d.blocks}
 	t.Cleanup(func() {
 		if t.Failed() {
 			return
 		}
 		for _, b := range p.blocks {
-			if slices.Contains([]string{"sh", "bash", "shell", "console", ""}, b.language) {
+			if b.isShell() {
 				t.Errorf("%s:%d: the test neither runs nor skips this block:\n%s", name, b.line, b.code)
 			}
 		}

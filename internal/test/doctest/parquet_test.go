@@ -6,7 +6,7 @@ import "testing"
 
 // The tests of internal/analytics/parquet run the page's SQL.
 func TestManualParquet(t *testing.T) {
-	p := openPage(t, "docs/parquet.md")
+	p := openPage(t, "docs/analytics.md", "Parquet")
 	p.skip("s3://example", "it needs an account at Amazon")
 	p.serve("--analytics-store events")
 	p.publish(local, "demo", "none")

@@ -5,7 +5,7 @@ package doctest
 import "testing"
 
 func TestManualPlayerReports(t *testing.T) {
-	p := openPage(t, "docs/player-reports.md")
+	p := openPage(t, "docs/clients.md", "Player reports")
 	p.node("sluice")
 	p.run("hls/stats", `"hls":true`, `{"interval_ms":5000}`)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualStreamKeys(t *testing.T) {
-	p := openPage(t, "docs/stream-keys.md")
+	p := openPage(t, "docs/access.md", "Stream keys")
 	p.node("sluice")
 	secret := regexp.MustCompile(`sluicekey_studio_\w+`).FindString(p.run("keys create"))
 	p.offer(201, local+"/whip/studio", secret)

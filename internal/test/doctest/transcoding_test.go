@@ -6,6 +6,8 @@ import "testing"
 
 func TestManualTranscoding(t *testing.T) {
 	p := openPage(t, "docs/transcoding.md")
+	p.skip("docker build", "it needs Docker")
+	p.skip("sluice doctor", "its trial encode would compete with the job for the CPU")
 	node := p.node("sluice")
 	p.run("--transcode auto")
 	p.spawn(`ffmpeg -re -f lavfi -i testsrc2=size=1280x720:rate=10 -c:v libx264 -profile:v baseline -preset ultrafast -tune zerolatency \

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// openDataSession is the example of docs/data-channels.md, for a publisher or a viewer.
+// openDataSession opens a session with a data channel, for a publisher or a viewer.
 const openDataSession = `(async (endpoint, channelFirst) => {
 	const pc = window.pc = new RTCPeerConnection();
 	const addChannel = () => { window.channel = pc.createDataChannel('chat'); };

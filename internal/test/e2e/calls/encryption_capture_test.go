@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
-// openFrame decrypts a frame of the room "secret" as docs/encryption.md describes. It
+// openFrame decrypts a frame of the room "secret" as docs/reference/encryption.md describes. It
 // also returns the SFrame header, which determines the key and the nonce.
 func openFrame(t *testing.T, s gatewaytest.Sample) (plain []byte, header string) {
 	t.Helper()

@@ -257,9 +257,13 @@ func TestE2EErrorPage(t *testing.T) {
 
 // The examples of the guide play on another origin, with only the address and the credentials filled in.
 func TestE2EEmbeddingGuide(t *testing.T) {
-	guide, err := os.ReadFile(filepath.Join(testenv.ModuleDir(t), "docs/embedding.md"))
-	if err != nil {
-		t.Fatal(err)
+	var guide []byte
+	for _, name := range []string{"docs/playing.md", "docs/clients.md"} {
+		text, err := os.ReadFile(filepath.Join(testenv.ModuleDir(t), name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		guide = append(guide, text...)
 	}
 	examples := regexp.MustCompile("(?s)```html\n(.*?)```").FindAllStringSubmatch(string(guide), -1)
 	if len(examples) != 3 {

@@ -19,10 +19,10 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
-// TestAPIReference checks that docs/api.md matches openapi.yaml.
+// TestAPIReference checks that docs/reference/api.md matches openapi.yaml.
 func TestAPIReference(t *testing.T) {
 	t.Parallel()
-	path, want := filepath.Join(testenv.ModuleDir(t), "docs", "api.md"), renderReference(t, fixture.LoadOpenAPI(t))
+	path, want := filepath.Join(testenv.ModuleDir(t), "docs", "reference", "api.md"), renderReference(t, fixture.LoadOpenAPI(t))
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
 			t.Fatal(err)
@@ -33,7 +33,7 @@ func TestAPIReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/api.md is out of date: run go test ./internal/test/integration/api -run APIReference -update")
+		t.Error("docs/reference/api.md is out of date: run go test ./internal/test/integration/api -run APIReference -update")
 	}
 	for _, word := range []string{"### POST /v1/rooms", "#### Fields of room", "| `name` |"} {
 		if !strings.Contains(want, word) {
@@ -51,7 +51,7 @@ type reference struct {
 	first map[string]string
 }
 
-const referenceIntroduction = "# API reference\n\nGenerated from [openapi.yaml](../openapi.yaml), which a node serves at `/openapi.yaml`; do not edit. " +
+const referenceIntroduction = "# API reference\n\nGenerated from [openapi.yaml](../../openapi.yaml), which a node serves at `/openapi.yaml`; do not edit. " +
 	"In the examples, `$URL` is the node's base URL, `$AUTH` is `Authorization: Bearer TOKEN`, and the other variables are parameters. " +
 	"Any route may return a [problem](#fields-of-problem).\n\n"
 

@@ -1,5 +1,5 @@
 /**
- * The key of an encrypted call, and what is derived from it. docs/encryption.md specifies the formats.
+ * The key of an encrypted call, and what is derived from it. docs/reference/encryption.md specifies the formats.
  * @module
  */
 /** @import { Bytes } from './sframe.js' */

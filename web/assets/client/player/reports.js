@@ -1,5 +1,5 @@
 /**
- * Sends a player's reports for analytics (docs/player-reports.md). No failure here affects playback.
+ * Sends a player's reports for analytics (docs/clients.md#player-reports). No failure here affects playback.
  * @module
  */
 /** @import { Reading } from './meter.js' */
