@@ -1,7 +1,11 @@
 package ingest
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -11,10 +15,10 @@ import (
 // minMemory lets one connection reach the limits of its protocol.
 const minMemory = 3 * bridge.MaxFrameSize
 
-var errMemory = fmt.Errorf("%w: the node's memory for incomplete frames is used up, and this stream holds the most", bridge.ErrMalformed)
+var errMemory = fmt.Errorf("%w: the node's memory for incomplete frames is used up, and this address holds the most", bridge.ErrMalformed)
 
 // memory limits what all readers together hold of incomplete frames. Beyond the limit, the
-// reader that holds the most is closed.
+// largest reader of the address that holds the most is closed.
 type memory struct {
 	limit int64
 
@@ -26,21 +30,22 @@ type memory struct {
 type meteredReader struct {
 	bridge.Reader
 	memory  *memory
+	from    netip.Prefix // zero for a source
 	evicted atomic.Bool
 }
 
 // meter returns a reader that counts until it is closed.
-func (m *memory) meter(r bridge.Reader) bridge.Reader {
+func (m *memory) meter(r bridge.Reader, from netip.Prefix) bridge.Reader {
 	metered, ok := r.(bridge.Metered)
 	if !ok {
 		return r
 	}
-	reader := &meteredReader{Reader: r, memory: m}
+	reader := &meteredReader{Reader: r, memory: m, from: from}
 	m.mu.Lock()
 	m.held[reader] = 0
 	m.mu.Unlock()
 	metered.Meter(func(change int) {
-		if largest := m.charge(reader, int64(change)); largest != nil {
+		for _, largest := range m.charge(reader, int64(change)) {
 			largest.evicted.Store(true)
 			_ = largest.Close()
 		}
@@ -48,24 +53,26 @@ func (m *memory) meter(r bridge.Reader) bridge.Reader {
 	return reader
 }
 
-// charge returns the reader that must give way, if any. One is enough: it holds at least the change.
-func (m *memory) charge(r *meteredReader, change int64) (largest *meteredReader) {
+// charge returns the readers that must give way.
+func (m *memory) charge(r *meteredReader, change int64) (evicted []*meteredReader) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, open := m.held[r]; !open {
 		return nil
 	}
 	m.held[r] += change
-	if m.used += change; m.used <= m.limit {
-		return nil
-	}
-	for other, size := range m.held {
-		if size > m.held[largest] {
-			largest = other
+	for m.used += change; m.used > m.limit; {
+		totals := map[netip.Prefix]int64{}
+		for r, size := range m.held {
+			totals[r.from] += size
 		}
+		largest := slices.MaxFunc(slices.Collect(maps.Keys(m.held)), func(a, b *meteredReader) int {
+			return cmp.Or(cmp.Compare(totals[a.from], totals[b.from]), cmp.Compare(m.held[a], m.held[b]))
+		})
+		m.forget(largest)
+		evicted = append(evicted, largest)
 	}
-	m.forget(largest)
-	return largest
+	return evicted
 }
 
 // forget requires m.mu.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,7 +31,7 @@ func (r *fileReader) Close() error           { r.closed = true; return nil }
 
 func TestLargestReaderGivesWay(t *testing.T) {
 	m, small, large := &memory{limit: 100, held: map[*meteredReader]int64{}}, new(fileReader), new(fileReader)
-	kept, evicted := m.meter(small), m.meter(large)
+	kept, evicted := m.meter(small, netip.Prefix{}), m.meter(large, netip.Prefix{})
 	large.report(90)
 	if small.report(10); large.closed {
 		t.Fatal("a reader was closed within the limit")
@@ -42,6 +43,19 @@ func TestLargestReaderGivesWay(t *testing.T) {
 	large.report(-90)
 	if _ = kept.Close(); m.used != 0 || len(m.held) != 0 {
 		t.Errorf("got %d bytes of %d readers after all were closed", m.used, len(m.held))
+	}
+}
+
+func TestManySmallReadersGiveWay(t *testing.T) {
+	m, honest := &memory{limit: 100, held: map[*meteredReader]int64{}}, new(fileReader)
+	for range 20 {
+		greedy := new(fileReader)
+		m.meter(greedy, netip.MustParsePrefix("192.0.2.1/32"))
+		greedy.report(5)
+	}
+	m.meter(honest, netip.MustParsePrefix("192.0.2.2/32"))
+	if honest.report(30); honest.closed || m.used != 100 {
+		t.Errorf("got closed = %t and %d bytes, want the other address to make space", honest.closed, m.used)
 	}
 }
 

@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/retry"
@@ -12,8 +13,8 @@ import (
 const (
 	// maxHold is the longest that a smoother delays a frame.
 	maxHold = 500 * time.Millisecond
-	// maxHeld is the number of frames of one track at which a smoother's write blocks.
-	maxHeld = 64
+	// A smoother's write blocks beyond this many frames of one track, or bytes of both.
+	maxHeld, maxHeldBytes = 64, 4 << 20
 	// holdWindow is how long late audio sets the delay, at least.
 	holdWindow = 2 * time.Second
 )
@@ -24,7 +25,9 @@ const (
 type smoother struct {
 	audio, video chan heldFrame
 	running      sync.WaitGroup
-	window       time.Time // its start
+	held         atomic.Int64  // bytes
+	written      chan struct{} // signaled when held falls; capacity 1
+	window       time.Time     // its start
 	// The latest time at which the stream's clock showed 0, by the audio of this window and the last.
 	zero, lastZero time.Time
 }
@@ -36,12 +39,17 @@ type heldFrame struct {
 
 // startSmoother calls write from one goroutine for each track.
 func startSmoother(ctx context.Context, write func(bridge.Frame)) *smoother {
-	s := &smoother{audio: make(chan heldFrame, maxHeld), video: make(chan heldFrame, maxHeld)}
+	s := &smoother{audio: make(chan heldFrame, maxHeld), video: make(chan heldFrame, maxHeld), written: make(chan struct{}, 1)}
 	for _, queue := range []chan heldFrame{s.audio, s.video} {
 		s.running.Go(func() {
 			for f := range queue {
 				_ = retry.Sleep(ctx, time.Until(f.due)) // the rest then follows at once
 				write(f.Frame)
+				s.held.Add(-int64(len(f.Data)))
+				select {
+				case s.written <- struct{}{}:
+				default:
+				}
 			}
 		})
 	}
@@ -59,10 +67,13 @@ func (s *smoother) write(f bridge.Frame) {
 		}
 	}
 	hold := max(0, s.zero.Add(f.DTS).Sub(now), s.lastZero.Add(f.DTS).Sub(now))
-	if len(queue) > maxHeld/2 { // more frames than real time brings
+	if s.held.Add(int64(len(f.Data))) > maxHeldBytes/2 || len(queue) > maxHeld/2 { // so that the queue shrinks before write blocks
 		hold = 0
 	}
 	queue <- heldFrame{f, now.Add(min(hold, maxHold))}
+	for s.held.Load() > maxHeldBytes {
+		<-s.written
+	}
 }
 
 // close waits for the held frames.

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -89,7 +90,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 	}
 	cause := session.CausePeerClosed
 	if r, err := e.Accept(); err == nil {
-		r = st.service.memory.meter(r)
+		r = st.service.memory.meter(r, ratelimit.Subnet(st.request.Remote))
 		log := cfg.Log.With("protocol", st.request.Protocol, "room", st.request.Room, "publication", st.request.Publication)
 		var copying sync.WaitGroup
 		ended := make(chan session.Cause, 1)

@@ -129,7 +129,9 @@ func (t *track) readTime(b []byte) time.Duration {
 // flush passes the frames in t.data to the demuxer.
 func (t *track) flush() {
 	d, data := t.demuxer, t.data
-	t.open, t.data = false, t.data[:0]
+	if t.open, t.data = false, t.data[:0]; cap(t.data) > maxAudioPES {
+		t.data = nil // a keyframe's buffer is not kept
+	}
 	if len(data) == 0 || t.missing > 0 {
 		return
 	}
