@@ -30,12 +30,12 @@ type memory struct {
 type meteredReader struct {
 	bridge.Reader
 	memory  *memory
-	from    netip.Prefix // zero for a source
+	from    netip.Addr // zero for a source
 	evicted atomic.Bool
 }
 
 // meter returns a reader that counts until it is closed.
-func (m *memory) meter(r bridge.Reader, from netip.Prefix) bridge.Reader {
+func (m *memory) meter(r bridge.Reader, from netip.Addr) bridge.Reader {
 	metered, ok := r.(bridge.Metered)
 	if !ok {
 		return r
@@ -62,7 +62,7 @@ func (m *memory) charge(r *meteredReader, change int64) (evicted []*meteredReade
 	}
 	m.held[r] += change
 	for m.used += change; m.used > m.limit; {
-		totals := map[netip.Prefix]int64{}
+		totals := map[netip.Addr]int64{}
 		for r, size := range m.held {
 			totals[r.from] += size
 		}

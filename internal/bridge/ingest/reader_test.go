@@ -31,7 +31,7 @@ func (r *fileReader) Close() error           { r.closed = true; return nil }
 
 func TestLargestReaderGivesWay(t *testing.T) {
 	m, small, large := &memory{limit: 100, held: map[*meteredReader]int64{}}, new(fileReader), new(fileReader)
-	kept, evicted := m.meter(small, netip.Prefix{}), m.meter(large, netip.Prefix{})
+	kept, evicted := m.meter(small, netip.Addr{}), m.meter(large, netip.Addr{})
 	large.report(90)
 	if small.report(10); large.closed {
 		t.Fatal("a reader was closed within the limit")
@@ -50,10 +50,10 @@ func TestManySmallReadersGiveWay(t *testing.T) {
 	m, honest := &memory{limit: 100, held: map[*meteredReader]int64{}}, new(fileReader)
 	for range 20 {
 		greedy := new(fileReader)
-		m.meter(greedy, netip.MustParsePrefix("192.0.2.1/32"))
+		m.meter(greedy, netip.MustParseAddr("192.0.2.1"))
 		greedy.report(5)
 	}
-	m.meter(honest, netip.MustParsePrefix("192.0.2.2/32"))
+	m.meter(honest, netip.MustParseAddr("192.0.2.2"))
 	if honest.report(30); honest.closed || m.used != 100 {
 		t.Errorf("got closed = %t and %d bytes, want the other address to make space", honest.closed, m.used)
 	}

@@ -118,7 +118,7 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	if k, ok := r.(bridge.KeyframeRequester); ok {
 		p.media.requestKeyframe = k.RequestKeyframe
 	}
-	r = s.memory.meter(r, netip.Prefix{})
+	r = s.memory.meter(r, netip.Addr{})
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
