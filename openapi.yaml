@@ -482,7 +482,7 @@ paths:
     get:
       tags: [rooms]
       summary: List the public streams
-      description: Lists the rooms with `listed` that anyone can play, live or not. The result may be a second old.
+      description: Lists the rooms with `listed` that anyone can play, live or not. The result may be a second old, or older while another request refreshes it. A node without a quorum may still list a room that was made private.
       security: []
       parameters: &streamsPage
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
@@ -506,7 +506,7 @@ paths:
     get:
       tags: [rooms]
       summary: Describe a room to a viewer
-      description: Requires the same access as `index.m3u8`, even if HLS is off. A room that does not exist is described as not live.
+      description: Requires the same access as `index.m3u8`, even if HLS is off. A room that does not exist is described as not live. Caches may keep the response for 2 s, only if anyone can play the room.
       responses: &roomInfoResponses
         "200":
           description: What a player shows about the room.
@@ -2309,7 +2309,7 @@ components:
         title: { type: string, description: Plain text; empty if there is none. }
         poster: { type: string, description: The URL of an image; empty if there is none. }
         live: { type: boolean }
-        audience: { type: integer, minimum: 0, description: "WebRTC, RTSP and HLS viewers." }
+        audience: { type: integer, minimum: 0, description: "WebRTC, RTSP and, while the room is live, self-reported HLS viewers." }
       example: { name: demo, title: Town hall, poster: "https://example.org/hall.jpg", live: true, audience: 42 }
     playerReport:
       type: object
@@ -2699,7 +2699,7 @@ components:
         live: { type: boolean }
         publications: { type: integer, minimum: 0 }
         viewers: { type: integer, minimum: 0, description: The sessions of WebRTC and RTSP viewers. }
-        audience: { type: integer, minimum: 0, description: "`viewers` plus an estimate of the HLS viewers." }
+        audience: { type: integer, minimum: 0, description: "`viewers` plus, while the room is live, a self-reported estimate of the HLS viewers." }
         urls:
           type: object
           additionalProperties: false

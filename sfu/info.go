@@ -23,9 +23,6 @@ type RoomInfo struct {
 	HLSViewers   int // see Rooms.SetHLSViewers
 }
 
-// Audience returns the number of viewers of all protocols and nodes.
-func (i RoomInfo) Audience() int { return i.Viewers + i.Beyond + i.HLSViewers }
-
 // PublicationInfo is a snapshot of a publication.
 type PublicationInfo struct {
 	Name, Session, Identity string // the publisher's session and identity

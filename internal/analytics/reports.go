@@ -20,6 +20,8 @@ const (
 	// audience of a public room cannot take all of them.
 	roomShare = 4
 
+	maxAudiencePerAddress = 200 // in one room; a caller can invent player IDs
+
 	// The interval grows with the audience, so that a node gets one report per
 	// reportSpacing. At the longest, a session survives the loss of one report.
 	minReportInterval = 5 * time.Second
@@ -173,16 +175,23 @@ func (rs *Reports) IsOpen(protocol, room, player string) bool {
 	return rs.standalone[standaloneKey{protocol, room, player}] != nil
 }
 
-// HLSPlayers returns the number of running HLS sessions by room.
+// HLSPlayers returns the number of running HLS sessions by room, with at most
+// maxAudiencePerAddress from each address.
 func (rs *Reports) HLSPlayers() map[string]int {
 	if rs == nil {
 		return nil
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+	type source struct{ room, client string }
+	bySource := map[source]int{}
 	players, now := map[string]int{}, time.Now()
 	for key, s := range rs.standalone {
-		if key.protocol == schema.HLS && !s.ended && now.Sub(s.seen) < PlayerTimeout {
+		if key.protocol != schema.HLS || s.ended || now.Sub(s.seen) >= PlayerTimeout {
+			continue
+		}
+		if from := (source{key.room, s.client}); s.client == "" || bySource[from] < maxAudiencePerAddress {
+			bySource[from]++
 			players[key.room]++
 		}
 	}

@@ -209,6 +209,22 @@ func TestStandaloneLimits(t *testing.T) {
 	})
 }
 
+func TestHLSPlayersAreCappedPerRoomAndAddress(t *testing.T) {
+	rs := newReports("n1", newReportTally(), nil)
+	for room, clients := range map[string][]string{"one": {"192.0.2.1"}, "two": {"192.0.2.1", "192.0.2.2"}, "local": {""}} {
+		for _, client := range clients {
+			for i := range 250 {
+				if _, err := rs.AddStandalone(Player{Protocol: schema.HLS, Room: room}, client, Report{Player: fmt.Sprint(client, "/", i)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	if got, want := fmt.Sprint(rs.HLSPlayers()), "map[local:250 one:200 two:400]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestReportNode(t *testing.T) {
 	members := []cluster.Member{
 		{Node: "a", State: cluster.Up},

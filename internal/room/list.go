@@ -18,7 +18,12 @@ const pathRooms = "/node/rooms" // lists a node's active rooms
 // allowed, each as its owner sees it, in no order. It also returns the nodes that did not
 // respond.
 func (s *Service) List(ctx context.Context, span noderpc.Span, search string, allowed func(name string) bool) (_ []sfu.RoomInfo, unreachable []string) {
-	visible := func(name string) bool { return matches(name, search) && allowed(name) }
+	return s.list(ctx, span, url.Values{"search": {search}}, func(name string) bool { return matches(name, search) && allowed(name) })
+}
+
+// list is List with a filter for serveActiveRooms. Older nodes ignore the filter, so visible
+// must apply it too.
+func (s *Service) list(ctx context.Context, span noderpc.Span, filter url.Values, visible func(name string) bool) (_ []sfu.RoomInfo, unreachable []string) {
 	rooms := map[string]sfu.RoomInfo{}
 	for name := range s.sfu.Names(span.After) {
 		if !visible(name) {
@@ -40,7 +45,7 @@ func (s *Service) List(ctx context.Context, span noderpc.Span, search string, al
 	}
 	gather := func() (map[string][]sfu.RoomInfo, []string) {
 		query := span.Query()
-		query.Set("search", search) // older nodes ignore it
+		maps.Copy(query, filter)
 		return noderpc.Gather[[]sfu.RoomInfo](ctx, s.rpc, pathRooms, query)
 	}
 	byNode, unreachable := gather()
@@ -72,12 +77,16 @@ func matches(name, search string) bool {
 // leaves out idle registered rooms, which every node has.
 func (s *Service) serveActiveRooms(_ context.Context, query url.Values) (any, error) {
 	span, search := noderpc.ParseSpan(query), query.Get("search")
+	var listed map[string]bool // nil for all rooms
+	if query.Has("listed") {
+		listed = s.reconciler.listedNames()
+	}
 	var list []sfu.RoomInfo
 	for name := range s.sfu.Names(span.After) {
 		if span.Last != "" && name > span.Last {
 			break
 		}
-		if !matches(name, search) {
+		if !matches(name, search) || listed != nil && !listed[name] {
 			continue
 		}
 		info, err := s.sfu.Info(name)

@@ -3,12 +3,15 @@ package room
 import (
 	"context"
 	"net/url"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/audience"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -31,7 +34,7 @@ type Listing struct {
 
 // ListingOf combines a room's settings with its state in the SFU.
 func ListingOf(r cluster.Room, info sfu.RoomInfo) Listing {
-	return Listing{Name: r.Name, Title: r.Title, Poster: r.Poster, Live: info.Live, Audience: info.Audience()}
+	return Listing{Name: r.Name, Title: r.Title, Poster: r.Poster, Live: info.Live, Audience: audience.Of(info)}
 }
 
 // Directory lists the rooms that are both listed and public. It is safe for concurrent use.
@@ -39,20 +42,34 @@ type Directory struct {
 	Rooms    *Service
 	IsPublic func(cluster.Room) bool
 
-	mu      chanlock.Mutex // guards the fields below; held while other nodes are asked
-	cached  []Listing
+	cached atomic.Pointer[[]Listing] // nil until the first load ends
+
+	mu      chanlock.Mutex // guards expires; held while other nodes are asked
 	expires time.Time
 }
 
-// Listed returns the rooms in no order, as they were up to listingLife ago.
+// Listed returns the rooms in no order, as they were up to listingLife ago. While one
+// caller refreshes the list, the others get the previous one, which may be of any age.
 func (d *Directory) Listed(ctx context.Context) []Listing {
-	d.mu.Lock()
+	d.refresh(ctx)
+	return slices.DeleteFunc(append([]Listing{}, *d.cached.Load()...), func(l Listing) bool {
+		r, _ := d.Rooms.node.Registry.Room(l.Name) // it may have become private since
+		return !r.Listed || !d.IsPublic(r)
+	})
+}
+
+// refresh replaces an expired list. It waits for another caller only if there is no list yet.
+func (d *Directory) refresh(ctx context.Context) {
+	if d.cached.Load() == nil {
+		d.mu.Lock()
+	} else if !d.mu.TryLock() {
+		return
+	}
 	defer d.mu.Unlock()
 	if !time.Now().Before(d.expires) {
-		d.cached = d.load(context.WithoutCancel(ctx)) // other callers share the result
+		d.cached.Store(new(d.load(context.WithoutCancel(ctx)))) // other callers share the result
 		d.expires = time.Now().Add(listingLife)
 	}
-	return append([]Listing{}, d.cached...)
 }
 
 func (d *Directory) load(ctx context.Context) (list []Listing) {
@@ -60,11 +77,9 @@ func (d *Directory) load(ctx context.Context) (list []Listing) {
 	if len(names) == 0 {
 		return nil
 	}
-	infos, _ := d.Rooms.List(ctx, noderpc.Span{}, "", func(name string) bool { return names[name] }) // an unreachable room is off air
+	infos, _ := d.Rooms.list(ctx, noderpc.Span{}, url.Values{"listed": {"true"}}, func(name string) bool { return names[name] }) // an unreachable room is off air
 	for _, info := range infos {
-		if r := d.Rooms.SettingsOf(info); r.Listed && d.IsPublic(r) {
-			list = append(list, ListingOf(r, info))
-		}
+		list = append(list, ListingOf(d.Rooms.SettingsOf(info), info))
 	}
 	return list
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/audience"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -129,7 +130,7 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		Live:            info.Live,
 		Publications:    len(info.Publications),
 		Viewers:         info.Viewers + info.Beyond,
-		Audience:        info.Audience(),
+		Audience:        audience.Of(info),
 		URLs: roomURLs{
 			WHIP:    h.BaseURL + "/whip/" + r.Name,
 			WHEP:    h.BaseURL + "/whep/" + r.Name,

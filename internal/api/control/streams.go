@@ -38,5 +38,9 @@ func (h *Streams) get(w http.ResponseWriter, r *api.Request) error {
 		return err
 	}
 	info, _ := h.SFU.Info(r.Room())
-	return httpx.WriteJSON(w, http.StatusOK, room.ListingOf(settings, info))
+	cacheControl := httpx.NoStore
+	if h.Playlists.IsPublic(settings) {
+		cacheControl = "public, max-age=2" // the audience is counted no more often
+	}
+	return httpx.WriteCacheableJSON(w, http.StatusOK, cacheControl, room.ListingOf(settings, info))
 }

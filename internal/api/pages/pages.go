@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/linkpreview"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -65,7 +66,7 @@ func (h *Handlers) openAPI(w http.ResponseWriter, _ *api.Request) error {
 func (h *Handlers) withPreview(next api.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *api.Request) error {
 		if room, ok := h.Node.Registry.Room(r.Room()); ok && h.Node.Started() && h.IsPublic(room) {
-			r.Request = web.WithPreview(r.Request, room.Title, room.Poster)
+			r.Request = linkpreview.With(r.Request, linkpreview.Preview{Title: room.Title, Image: room.Poster})
 		}
 		return next(w, r)
 	}

@@ -82,6 +82,11 @@ func isJSON(contentType string, body []byte) bool {
 // WriteJSON responds with v. It returns an error, and writes nothing, only if v
 // cannot be encoded or ChargeBody fails.
 func WriteJSON(w http.ResponseWriter, status int, v any) error {
+	return WriteCacheableJSON(w, status, NoStore, v)
+}
+
+// WriteCacheableJSON is WriteJSON with the given Cache-Control.
+func WriteCacheableJSON(w http.ResponseWriter, status int, cacheControl string, v any) error {
 	body, err := jsonbody.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
@@ -90,7 +95,7 @@ func WriteJSON(w http.ResponseWriter, status int, v any) error {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", NoStore)
+	w.Header().Set("Cache-Control", cacheControl)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // fails only if the client has disconnected

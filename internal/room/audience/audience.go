@@ -32,6 +32,16 @@ const (
 	maxAddresses = 50_000           // on a node; a room gets no more than remain free
 )
 
+// Of returns the number of a room's viewers of all protocols and nodes. HLS viewers count
+// only while it is live, because anyone can claim to be one.
+func Of(info sfu.RoomInfo) int {
+	n := info.Viewers + info.Beyond
+	if info.Live {
+		n += info.HLSViewers
+	}
+	return n
+}
+
 // Config configures a Counter.
 type Config struct {
 	Node *node.Node
@@ -216,7 +226,7 @@ func (c *Counter) announce() {
 		n := 0 // without listeners, this clears the figure that the hub keeps
 		if c.cfg.Hub.HasTransientListeners(room) {
 			info, _ := c.cfg.SFU.Info(room) // a room without media has no audience
-			n = info.Audience()
+			n = Of(info)
 			c.announced[room] = sent || n > 0
 		} else {
 			delete(c.announced, room)

@@ -134,7 +134,8 @@ export class ReadyDialog {
       const call = copyField('meet', viewers ? 'Link for speakers' : 'Link for participants', link('meet', speakers));
       return viewers ? [call, copyField('audience', 'Link for the audience', link('meet', viewers))] : [call];
     }
-    const rows = [copyField('play', 'Player link', link('play', viewers)), copyField('embed', 'Embed code, as a frame', embedCode(link('embed', viewers)))];
+    const embedLabel = viewers ? 'Embed code, which stops working after 7 days' : 'Embed code, as a frame';
+    const rows = [copyField('play', 'Player link', link('play', viewers)), copyField('embed', embedLabel, embedCode(link('embed', viewers)))];
     if (isOpen && room.hls) rows.push(copyField('hls', 'HLS URL, for other players and CDNs', `${link('hls')}/index.m3u8`));
     if (isOpen) rows.push(copyField('element', 'Player for your own page', playerCode(this.#base, room.name), true));
     return rows;

@@ -5,8 +5,9 @@
 /** @import * as API from '../../types/api.js' */
 /** @import { Setup } from './ready.js' */
 import { onSubmit, showFormProblem } from './widgets.js';
-import { asProblem } from '../client/problem.js';
+import { Problem, asProblem } from '../client/problem.js';
 import { $, $input, setText, show } from '../shared/ui.js';
+import { problemText } from '../shared/widgets.js';
 
 /** @type {API.RoomChange} no invite to such a room, and no later password, lets a viewer publish */
 const STREAM = { wait: true, hls: true, guests: ['subscribe'] };
@@ -77,7 +78,8 @@ export class TaskDialog {
       part.disabled = !part.dataset.tasks?.includes(task) || ('secured' in part.dataset && !this.#secured);
       show(part, !part.disabled);
     }
-    accessField().value = TASKS[task].access;
+    $input('task-private').disabled = !this.#secured;
+    accessField().value = this.#secured ? TASKS[task].access : 'public';
     show($('task-open'), !this.#secured);
     this.#dialog.showModal();
   }
@@ -87,12 +89,14 @@ export class TaskDialog {
     const { api } = this.#page;
     /** @param {string} field */
     const text = (field) => String(input.get(field) ?? '').trim();
+    // An open node offers no private choice, so its cameras must not stay public once it is secured.
+    const access = this.#secured || text('access') === 'listed' ? text('access') : TASKS[task].access;
     const room = await api.create({
       ...TASKS[task].preset,
       name: text('name') || null,
       title: text('title'),
-      public: ['public', 'listed'].includes(text('access')),
-      listed: text('access') === 'listed',
+      public: ['public', 'listed'].includes(access),
+      listed: access === 'listed',
       waiting_room: input.has('waiting_room'),
       record: input.has('record') ? 'auto' : 'off',
       member_proof: this.#secured ? 'token' : null,
@@ -100,6 +104,9 @@ export class TaskDialog {
     /** @type {Setup} */
     const setup = { task, room };
     try {
+      if (text('access') === 'private' && room.public) {
+        throw new Problem({ status: 0, detail: 'Anyone could watch, because this name matches the node’s --public-rooms. Choose another name.' });
+      }
       if (task === 'broadcast') setup.key = (await api.createStreamKey(room.name)).secret;
       if (task === 'camera') await api.putSource(room.name, { url: text('url'), on_demand: input.has('on_demand') });
       if (!this.#secured || room.public) return setup;
@@ -107,7 +114,9 @@ export class TaskDialog {
       if (task !== 'meeting' || input.has('webinar')) setup.viewers = await api.createInvite(room.name, { name: 'Viewers', grants: ['subscribe'] });
       return setup;
     } catch (error) {
-      await api.deleteRoom(room.name).catch(() => {}); // frees the name for the next attempt; the first error is the one to show
+      await api.deleteRoom(room.name).catch((failure) => { // frees the name for the next attempt
+        throw new Problem({ status: 0, detail: `${problemText(error)} The unfinished room “${room.name}” could not be removed: ${problemText(failure)} Delete it from the list.` });
+      });
       throw error;
     }
   }

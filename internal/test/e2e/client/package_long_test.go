@@ -48,7 +48,11 @@ func TestE2EPackage(t *testing.T) {
 	if err != nil || size > maxPlayerSize {
 		t.Errorf("got %d bytes, %v, want at most %d", size, err, maxPlayerSize)
 	}
-	run(`mv dist without; npm install hls.js; sed -i s,client/player,client, main.ts; npm run build`)
+	run(`mv dist without
+		version=$(node -p 'require(process.env.root + "/web/package.json").dependencies["hls.js"]')
+		npm install "hls.js@$version"
+		sed -i s,client/player,client, main.ts
+		npm run build`)
 
 	node := startHLSNode(t)
 	publish(t, nil, node)

@@ -62,6 +62,7 @@ func TestOnlyPublicRoomsAreDescribedToEveryone(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
 		b := fixture.StartRoom(t)
 		b.WantText(b.Set(`{"title":"Q&A \"<b>","poster":"https://example.org/a.jpg","listed":true}`), "listed has no effect")
+		b.Call("", "GET", "/v1/rooms/demo/info", "watch-key-1", "")
 		for _, step := range []struct {
 			change         string
 			public, listed bool
@@ -79,6 +80,10 @@ func TestOnlyPublicRoomsAreDescribedToEveryone(t *testing.T) {
 			}
 			if got := b.Node.Do(t, "GET", "/v1/rooms/demo/info", nil, "").Body; strings.Contains(got, "a.jpg") != step.public {
 				t.Errorf("after %s: got %s, want public=%t", step.change, got, step.public)
+			}
+			want := map[bool]string{true: "public, max-age=2", false: "private, no-store"}[step.public]
+			if got := b.Node.Do(t, "GET", "/v1/rooms/demo/info", fixture.BearerOf("watch-key-1"), "").Header.Get("Cache-Control"); got != want {
+				t.Errorf("after %s: got Cache-Control %q, want %q", step.change, got, want)
 			}
 			for _, path := range []string{"/play/", "/embed/", "/meet/"} {
 				page := b.Node.Do(t, "GET", path+"demo", fixture.BearerOf("all-admin-key"), "")

@@ -6,7 +6,7 @@ import { fetchWithToken } from '../token.js';
 
 const TIMEOUT_MS = 8000;
 const INTERVAL_MS = 15000;
-const PER_VIEWER_MS = 50; // no CDN absorbs these requests, so an audience of any size repeats at most 20 a second
+const PER_VIEWER_MS = 50; // there may be no CDN, so an audience of any size repeats at most 20 a second
 
 /** InfoReader reads a room's description, at a limited rate. */
 export class InfoReader {
@@ -28,7 +28,8 @@ export class InfoReader {
     if (performance.now() < this.#nextAt) return null;
     this.#nextAt = performance.now() + INTERVAL_MS;
     try {
-      const response = await fetchWithToken(this.#url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), credentials: 'omit', referrerPolicy: 'no-referrer' });
+      // The browser's copy may be from before this viewer connected.
+      const response = await fetchWithToken(this.#url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
       if (response.status >= 400 && response.status < 500) this.#nextAt = Infinity; // the gateway limits failed requests
       if (!response.ok) return null;
       const { title = '', poster = '', audience = 0 } = await response.json();
