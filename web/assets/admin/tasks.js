@@ -104,7 +104,7 @@ export class TaskDialog {
     /** @type {Setup} */
     const setup = { task, room };
     try {
-      if (text('access') === 'private' && room.public) {
+      if (this.#secured && (task === 'meeting' || access === 'private') && room.public) {
         throw new Problem({ status: 0, detail: 'Anyone could watch, because this name matches the node’s --public-rooms. Choose another name.' });
       }
       if (task === 'broadcast') setup.key = (await api.createStreamKey(room.name)).secret;
