@@ -55,11 +55,11 @@ func main() {
 	keyFile := flag.String("key-file", "secret", "the node's --auth-key-file")
 	flag.Parse()
 	slog.Error("backend stopped", "error", run(*listen, *server, *keyFile))
-	os.Exit(1)
+	os.Exit(1) //nolint:forbidigo // this is main
 }
 
 func run(listen, server, keyFile string) error {
-	secret, err := os.ReadFile(keyFile)
+	secret, err := os.ReadFile(keyFile) //nolint:gosec // the operator names the file
 	if err != nil {
 		return fmt.Errorf("read the key: %w", err)
 	}
@@ -144,7 +144,7 @@ func (b backend) issueToken(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain")
-	_, _ = io.WriteString(w, token) // fails only if the client has disconnected
+	_, _ = io.WriteString(w, token) //nolint:gosec // a JWT, as plain text
 }
 
 // sign returns a JWT with the claims sub, rooms, can, iat and exp. Any JWT library can do that.

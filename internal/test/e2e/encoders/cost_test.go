@@ -34,7 +34,7 @@ func startMeasuredNode(t *testing.T) *gatewaytest.Binary {
 func createMeasuredRoom(t *testing.T, n *gatewaytest.Binary, name string) map[string]string {
 	t.Helper()
 	var room struct{ URLs map[string]string }
-	if err := json.Unmarshal([]byte(harness.Request(t, 201, "POST", n.URL+"/v1/rooms", `{"name":"`+name+`","wait":true}`)), &room); err != nil {
+	if err := json.Unmarshal(harness.Request(t, 201, "POST", n.URL+"/v1/rooms", `{"name":"`+name+`","wait":true}`), &room); err != nil {
 		t.Fatal(err)
 	}
 	return room.URLs
