@@ -2,6 +2,7 @@
  * Tests for the public player and publisher that need no media. An end-to-end test imports this file in Chromium.
  * @module
  */
+import { InfoReader } from '../assets/client/player/info.js';
 import { placeOver } from '../assets/client/player/takeover.js';
 import { Player, Publisher } from '../assets/client/sluice.js';
 import { TokenSource, lifetimeOf } from '../assets/client/tokensource.js';
@@ -86,7 +87,28 @@ async function tokens() {
   equal('a failed renewal is repeated', [renewed, renew !== first], [0, true]);
   await renew();
   equal('renewal', [renewed, calls], [1, 3]);
+  source.stop();
+  await source.get();
+  equal('open sessions get the token of a new one', [renewed, calls], [2, 4]);
   window.setTimeout = real;
+}
+
+async function infoAfterFailure() {
+  const [{ fetch }, { now }] = [window, performance];
+  for (const [status, want] of [[429, 2], [503, 2], [401, 1]]) {
+    const reader = new InfoReader('/', 'garden');
+    let requests = 0;
+    window.fetch = async (url) => {
+      if (String(url).endsWith('/info')) requests++;
+      return new Response('', { status });
+    };
+    for (const ms of [0, 1000, 60000]) {
+      performance.now = () => ms;
+      await reader.read('');
+    }
+    equal(`info requests with status ${status}`, requests, want);
+  }
+  [window.fetch, performance.now] = [fetch, now];
 }
 
 function cover() {
@@ -108,6 +130,7 @@ export async function run() {
   await states();
   await lateToken();
   await tokens();
+  await infoAfterFailure();
   cover();
   return failures;
 }

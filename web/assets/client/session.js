@@ -97,6 +97,7 @@ export class Session {
    * @returns {Promise<boolean>} whether the gateway accepted it; a session without an owner has no token to renew
    */
   async refresh(token) {
+    if (this.#closed) return false;
     this.#token = token;
     try {
       const response = await send(`${this.url}/refresh`, token, PATCH_TIMEOUT_MS, { method: 'POST' });

@@ -31,6 +31,7 @@ export class TokenSource {
   #timer = 0;
   #expiresAt = 0;
   #reuseUntil = 0;
+  #issued = false; // whether a session may hold a token
   /** The latest token. */
   current = '';
 
@@ -48,27 +49,28 @@ export class TokenSource {
     this.#source = source;
   }
 
-  /** @returns {Promise<string>} the token for a new session @throws {Problem} */
+  /** @returns {Promise<string>} the token for a new session; the open ones get it too @throws {Problem} */
   async get() {
     if (Date.now() < this.#reuseUntil) return this.current;
     const generation = this.#generation;
     const token = await ask(this.#source);
+    const replaces = this.#issued && token !== this.current;
+    this.#issued = true;
     if (generation !== this.#generation) return token;
     const now = Date.now();
     if (token !== this.current) [this.current, this.#expiresAt] = [token, now + lifetimeOf(token)];
     this.#reuseUntil = now + Math.min(REUSE_MS, (this.#expiresAt - now) / 2);
     this.#schedule();
+    if (replaces && this.#inUse()) this.#onRenewed(token);
     return token;
   }
 
   /** Asks for a token, and passes it on if it is new. */
   async renew() {
     if (!this.#inUse()) return;
-    const before = this.current;
     this.#reuseUntil = 0;
     this.#schedule(); // in case this attempt fails
     await this.get().catch(() => {});
-    if (this.current !== before && this.#inUse()) this.#onRenewed(this.current);
   }
 
   /** Stops renewing until the next get(), which asks again. */

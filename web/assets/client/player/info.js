@@ -30,7 +30,7 @@ export class InfoReader {
     try {
       // The browser's copy may be from before this viewer connected.
       const response = await fetchWithToken(this.#url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
-      if (response.status >= 400 && response.status < 500) this.#nextAt = Infinity; // the gateway limits failed requests
+      if (response.status >= 400 && response.status < 500 && ![408, 429].includes(response.status)) this.#nextAt = Infinity; // the gateway limits failed requests
       if (!response.ok) return null;
       const { title = '', poster = '', audience = 0 } = await response.json();
       this.#nextAt += audience * PER_VIEWER_MS;

@@ -45,6 +45,8 @@ export class Phone extends EventTarget {
   #calls = new Map();
   /** @type {Map<string, Room>} the open rooms, by call */
   #rooms = new Map();
+  /** @type {Map<AbortController, string>} the call of each pending accept or join */
+  #entering = new Map();
   /** @type {Map<string, boolean>} by watched identity */
   #online = new Map();
 
@@ -157,7 +159,7 @@ export class Phone extends EventTarget {
     const oldest = this.#calls.size > MAX_CALLS && [...this.#calls.values()].find((c) => !isOpen(c));
     if (oldest) this.#calls.delete(oldest.id);
     this.dispatchEvent(new CustomEvent('call', { detail: call }));
-    if (!isOpen(call)) this.#rooms.get(call.id)?.close();
+    if (!isOpen(call)) this.#closeRoom(call.id);
     return call;
   }
 
@@ -180,12 +182,40 @@ export class Phone extends EventTarget {
 
   /** @param {string} id @param {'accept' | 'join'} how @param {{name?: string, key?: string}} options @param {object} [body] */
   async #enter(id, how, { name, key }, body) {
-    await this.#renewToken();
-    const call = this.#calls.get(id) ?? await this.#send('GET', callPath(id));
-    if (key !== undefined) await Room.keyCode(key, call.room); // an unusable key must not answer the call
-    await this.#send('POST', `${callPath(id)}/${how}`, body); // gives the token access to the room
-    const room = new Room({ server: this.#base, room: call.room, token: this.#source, identity: this.#identity, name, key });
-    await room.join();
+    const attempt = new AbortController();
+    const { signal } = attempt;
+    this.#entering.set(attempt, id);
+    let answered = false;
+    try {
+      await this.#renewToken();
+      const call = this.#calls.get(id) ?? await this.#send('GET', callPath(id));
+      if (key !== undefined) await Room.keyCode(key, call.room); // an unusable key must not answer the call
+      signal.throwIfAborted();
+      await this.#send('POST', `${callPath(id)}/${how}`, body); // gives the token access to the room
+      answered = how === 'accept'; // a failed join must not end the call on the user's other device
+      signal.throwIfAborted();
+      const room = new Room({ server: this.#base, room: call.room, token: this.#source, identity: this.#identity, name, key });
+      signal.addEventListener('abort', () => room.close());
+      await room.join();
+      signal.throwIfAborted();
+      return this.#keep(id, room);
+    } catch (error) {
+      if (answered) this.#leave(id, 'hangup');
+      signal.throwIfAborted();
+      throw error;
+    } finally {
+      this.#entering.delete(attempt);
+    }
+  }
+
+  /** Closes a call's room, even one that is not joined yet. @param {string} id */
+  #closeRoom(id) {
+    for (const [attempt, call] of this.#entering) if (call === id) attempt.abort();
+    this.#rooms.get(id)?.close();
+  }
+
+  /** Makes a room the call's only one. @param {string} id @param {Room} room */
+  #keep(id, room) {
     this.#rooms.get(id)?.close();
     this.#rooms.set(id, room);
     room.addEventListener('statechange', () => { if (room.state === 'closed') this.#rooms.delete(id); });
@@ -200,14 +230,19 @@ export class Phone extends EventTarget {
 
   /** @param {string} id */
   hangUp(id) {
-    this.#rooms.get(id)?.close();
+    this.#closeRoom(id);
     return this.#leave(id, 'hangup');
   }
 
   /** @param {string} id @param {'hangup' | 'decline'} how */
   async #leave(id, how) {
+    const send = () => this.#send('POST', `${callPath(id)}/${how}`);
     try {
-      this.#update(await this.#send('POST', `${callPath(id)}/${how}`));
+      this.#update(await send().catch(async (error) => {
+        if (error.status !== 401 || typeof this.#source !== 'function') throw error;
+        await this.#renewToken();
+        return send();
+      }));
     } catch {
       // The call ends by its timeout, or when its room is empty.
     }

@@ -51,6 +51,8 @@ export class Room extends EventTarget {
   #model = null;
   /** @type {Record<string, unknown>} */
   #attributes = {};
+  /** @type {{audio?: boolean, video?: boolean}} the choices of setEnabled; without one, a track keeps its own state */
+  #enabled = {};
 
   static {
     callOf = (room) => room.#call;
@@ -163,7 +165,7 @@ export class Room extends EventTarget {
     const stopSharing = () => { if (call.screen?.stream.getTracks().includes(track)) this.unpublish('screen'); };
     if (source === 'screen') track?.addEventListener('ended', stopSharing, { signal: this.#closed.signal }); // the browser's own button
     const published = call.publish(source, stream, { maxBitrate, maxFramerate });
-    this.setEnabled({});
+    this.setEnabled(source === 'camera' ? this.#enabled : {});
     await published;
   }
 
@@ -175,8 +177,9 @@ export class Room extends EventTarget {
   }
 
   /** @param {{audio?: boolean, video?: boolean}} enabled */
-  setEnabled(enabled) {
-    this.#call?.setEnabled(enabled);
+  setEnabled({ audio, video }) {
+    this.#enabled = { audio: audio ?? this.#enabled.audio, video: video ?? this.#enabled.video };
+    this.#call?.setEnabled({ audio, video });
     this.#onChange();
   }
 
