@@ -243,6 +243,15 @@ func TestE2EClientRinging(t *testing.T) {
 	const call = `[...phone.calls.values()].at(-1)`
 	ann.Click("#dial")
 	bob.Until(`!answer.hidden`)
+	bob.Run(`void (window.intercept = (path, respond) => {
+		const real = fetch;
+		window.fetch = async (url, init) => {
+			if (!path.test(url)) return real(url, init);
+			window.fetch = real;
+			return await respond() ?? real(url, init);
+		};
+	})`, nil)
+	bob.Run(`intercept(/decline$/, () => new Response('', { status: 401 }))`, nil)
 	bob.Run(`await phone.decline(`+call+`.id)`, nil)
 	ann.Until(call + `?.state === 'declined'`)
 
@@ -255,9 +264,27 @@ func TestE2EClientRinging(t *testing.T) {
 	tablet := open("bob", "tablet")
 	tablet.Run(`void (window.room = await phone.join(`+call+`.id))`, nil)
 	waitVideos(bob, 0)
+	tablet.Run(`room.setEnabled({ audio: false })`, nil)
+	for range 2 { // the first stream and its replacement
+		tablet.Run(`await room.publish(window.sent = await camera())`, nil)
+		tablet.Until(`!sent.getAudioTracks()[0].enabled && sent.getVideoTracks()[0].enabled`)
+	}
 	ann.Run(`await phone.hangUp(`+call+`.id)`, nil)
 	waitVideos(ann, 0)
 	tablet.Until(call + `.state === 'ended' && room.state === 'closed'`)
+
+	// The call ends if joining its room is interrupted or fails.
+	ann.Run(`phone.close(), void (window.phone = new Phone({ token: jwt }))`, nil) // enters no room
+	ann.Until(`phone.state === 'connected'`)
+	for respond, want := range map[string]string{
+		`phone.hangUp(` + call + `.id)`:     `failure.name === 'AbortError'`,
+		`new Response('', { status: 403 })`: `failure.status === 403`,
+	} {
+		ann.Run(`await phone.dial(['bob'])`, nil)
+		bob.Until(call + `.state === 'ringing'`)
+		bob.Run(`intercept(/rooms.*join/, () => `+respond+`), void (window.failure = await phone.accept(`+call+`.id).catch((error) => error))`, nil)
+		bob.Until(want + ` && ` + call + `.state === 'ended'`)
+	}
 }
 
 // A moderator could join under any identity, and a member's room token can renew itself.
