@@ -71,12 +71,17 @@ func TestDamagedFile(t *testing.T) {
 		"no meta":   append(make([]byte, 8192), good[8192:]...),
 		"only meta": append(append([]byte{}, good[:8192]...), make([]byte, len(good)-8192)...),
 	}
+	for n := byte(100); n < 110; n++ { // a key that is out of order hides its neighbours from a search
+		key := []byte{0, 0, 0, 0, 0, 0, 0, n, 'a', '{'}
+		cases["key "+itoa(int(n))] = bytes.ReplaceAll(good, key, append([]byte{0x7f}, key[1:]...))
+	}
+	random := rand.New(rand.NewPCG(1, 1))
 	used := 16 * 4096 // pages in use
 	for i := range 20 {
 		noise := append([]byte{}, good...)
-		at := 8192 + rand.IntN(min(len(noise), used)-8192-600)
+		at := 8192 + random.IntN(min(len(noise), used)-8192-600)
 		for j := range 600 {
-			noise[at+j] = byte(rand.Uint32())
+			noise[at+j] = byte(random.Uint32())
 		}
 		cases["noise "+itoa(i)] = noise
 	}
@@ -114,7 +119,7 @@ func TestDamagedFile(t *testing.T) {
 			}
 		})
 	}
-	if setAside < 5 {
+	if setAside < 15 {
 		t.Errorf("only %d of %d files were found to be damaged", setAside, len(cases))
 	}
 }

@@ -8,6 +8,7 @@
 package diskqueue
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -98,6 +99,9 @@ func openFile(path string, load func(*bbolt.Tx) error) (*File, error) {
 	_ = os.Remove(path + shrinkSuffix) // it exists only after a crash
 	f := &File{path: path, db: db, allowance: math.MaxInt64}
 	err = f.Update(func(tx *bbolt.Tx) error {
+		if err := tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return checkKeys(b, 1) }); err != nil {
+			return err
+		}
 		if err := f.loadMeta(tx); err != nil {
 			return err
 		}
@@ -107,6 +111,22 @@ func openFile(path string, load func(*bbolt.Tx) error) (*File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+// checkKeys fails if a search does not find each key of b, or of the buckets that are nested in it
+// up to a depth. Such a record could never be removed. Tx.Check would panic on its own goroutine.
+func checkKeys(b *bbolt.Bucket, depth int) error {
+	var previous []byte
+	search := b.Cursor()
+	return b.ForEach(func(key, value []byte) error {
+		if found, _ := search.Seek(key); !bytes.Equal(found, key) || bytes.Compare(previous, key) >= 0 {
+			return fmt.Errorf("%w: its keys are out of order", boltfile.ErrDamaged)
+		}
+		if previous = key; value == nil && depth > 0 && b.Bucket(key) != nil {
+			return checkKeys(b.Bucket(key), depth-1)
+		}
+		return nil
+	})
 }
 
 // loadMeta initializes or validates MetaBucket.
