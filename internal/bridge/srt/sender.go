@@ -16,6 +16,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
+// maxUnrequested is how many of the oldest packets are sent again while the receiver makes no progress.
+const maxUnrequested = 64
+
 // sender sends a stream, and keeps its packets until the receiver acknowledges them. The receiver
 // also does that for those that it skips as too late.
 type sender struct {
@@ -141,6 +144,10 @@ func (s *sender) keepAlive() error {
 	}
 	if stalled >= idleInterval && len(s.unacked) > 0 {
 		s.repeat(len(s.unacked) - 1) // the receiver cannot notice that the last packets are lost
+		// Its requests for the oldest ones may be lost too, and not be repeated in time.
+		for i := range min(len(s.unacked), maxUnrequested) {
+			s.repeat(i)
+		}
 	}
 	s.peer.control(packet.CTRLTYPE_KEEPALIVE, 0, nil)
 	return nil
