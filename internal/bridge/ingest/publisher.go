@@ -21,22 +21,39 @@ const (
 	videoWait = 300 * time.Millisecond
 	// keyframeWait is how long a handover waits for a keyframe.
 	keyframeWait = 12 * time.Second
+	// maxLag is how much longer a wait may take in real time than by the stream's timestamps.
+	maxLag = time.Second
 )
 
-// cue finds the frame at which a stream goes on air. It depends only on the frames, so the entry
-// node knows when the owner has switched.
+// stopwatch measures a wait by a stream's timestamps, on which all nodes agree, or in real time
+// if they stand still.
+type stopwatch struct {
+	first time.Duration
+	began time.Time // zero before the first frame
+}
+
+// elapsed returns the time since the frame of the first call.
+func (s *stopwatch) elapsed(f bridge.Frame) time.Duration {
+	if s.began.IsZero() {
+		s.first, s.began = f.DTS, time.Now()
+	}
+	return max(f.DTS-s.first, time.Since(s.began)-maxLag)
+}
+
+// cue finds the frame at which a stream goes on air. The entry node sees the same frames, so it
+// knows when the owner has switched.
 type cue struct {
 	handover bool // another node is on air until then, so there is time to wait for a keyframe
 	video    bool // the stream is known to have video
-	first    time.Duration
+	wait     stopwatch
 }
 
 func (c *cue) reached(f bridge.Frame) bool {
-	c.first, c.video = cmp.Or(c.first, f.DTS), c.video || f.Format.Video
-	if c.handover && c.video {
-		return f.Format.Video && f.Key || f.DTS-c.first >= keyframeWait
+	waited := c.wait.elapsed(f)
+	if c.video = c.video || f.Format.Video; c.handover && c.video {
+		return f.Format.Video && f.Key || waited >= keyframeWait
 	}
-	return f.Format.Video || f.DTS-c.first >= videoWait
+	return f.Format.Video || waited >= videoWait
 }
 
 // publisher is the session of a stream on its room's owner. It is the sink for this node.

@@ -64,18 +64,14 @@ type stream struct {
 // handover decides when the previous sink of a move has had its last frame: before a keyframe
 // after the one at which the next went on air. Its viewers can then continue from the relay.
 type handover struct {
-	start, end cue
-	started    time.Duration // 0 until start is reached
-	done       bool
+	start, end    cue
+	onAir         stopwatch // since start
+	started, done bool
 }
 
 func (h *handover) isDone(f bridge.Frame) bool {
-	switch {
-	case h.started == 0 && h.start.reached(f):
-		h.started = f.DTS
-	case h.started != 0 && f.DTS >= h.started+overlap && h.end.reached(f):
-		h.done = true
-	}
+	h.started = h.started || h.start.reached(f)
+	h.done = h.done || h.started && h.onAir.elapsed(f) >= overlap && h.end.reached(f)
 	return h.done
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/memnet"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -69,6 +70,50 @@ func TestOwnerDrains(t *testing.T) {
 		c.WantText(c.Call("", "GET", "/v1/nodes/self/drain", admin, ""), `"drained"`)
 		wantEveryFrame(t, c.viewer)
 	})
+}
+
+// frozenWriter stops the timestamps at 2 s.
+type frozenWriter struct {
+	bridge.Writer
+	keyframes bool // continue after that
+}
+
+func (w frozenWriter) Write(f bridge.Frame) error {
+	const end = 2 * time.Second
+	if f.DTS > end && f.Key && !w.keyframes {
+		return nil
+	}
+	f.PTS, f.DTS = min(f.PTS, end), min(f.DTS, end)
+	return w.Writer.Write(f)
+}
+
+func TestOwnerDrainsWithFrozenTimestamps(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		video     *bridge.Format
+		keyframes bool
+		within    time.Duration
+	}{
+		"video":        {h264, true, 10 * time.Second},
+		"no keyframes": {h264, false, 35 * time.Second},
+		"audio only":   {nil, false, 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				c := startCluster(t)
+				w, err := connect(t, c.nodes[1], c.StreamKey().Secret, opus, tt.video)
+				if err != nil {
+					t.Fatal(err)
+				}
+				e := startEncoder(t, frozenWriter{w, tt.keyframes}, opus, tt.video)
+				e.wantConnected(t, 3*time.Second, true)
+				c.Call("", "POST", "/v1/nodes/self/drain", admin, `{"deadline":"2m"}`)
+				e.wantConnected(t, tt.within, true)
+				c.WantText(c.Call("", "GET", "/v1/nodes/self/drain", admin, ""), `"drained"`)
+				c.WantText(fixture.Room{T: t, Node: c.nodes[1]}.Call("", "GET", "/v1/rooms/demo", admin, ""), `"live":true`)
+			})
+		})
+	}
 }
 
 func TestRoomMoves(t *testing.T) {

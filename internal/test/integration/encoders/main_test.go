@@ -86,6 +86,11 @@ func publish(t *testing.T, n fixture.Node, key string, audio, video *bridge.Form
 	if err != nil {
 		t.Fatal(err)
 	}
+	return startEncoder(t, w, audio, video)
+}
+
+func startEncoder(t *testing.T, w bridge.Writer, audio, video *bridge.Format) encoder {
+	t.Helper()
 	e := encoder{w, make(chan struct{})}
 	go func(ctx context.Context) {
 		defer close(e.done)
