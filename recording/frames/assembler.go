@@ -72,6 +72,9 @@ func (a *Assembler) Push(p *egress.Packet) {
 	}
 }
 
+// Buffered returns the approximate memory, in bytes, of the packets that the Assembler keeps.
+func (a *Assembler) Buffered() int { return a.queue.weight }
+
 // Flush marks the end of the stream. Next then returns the remaining frames without
 // waiting.
 func (a *Assembler) Flush() { a.flushed = true }

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -31,6 +32,7 @@ type forwarder struct {
 	formats formats
 	queue   chan frameMessage
 	queued  atomic.Int64 // bytes
+	account *account     // an eviction costs the session, but not the encoder's connection
 	moves   chan url.Values
 	abort   func()
 	running sync.WaitGroup
@@ -39,13 +41,14 @@ type forwarder struct {
 }
 
 // forward opens a session on another node. ctx limits only the wait for its decision.
-func forward(ctx context.Context, transport http.RoundTripper, node string, h hello) (*forwarder, error) {
+func forward(ctx context.Context, transport http.RoundTripper, m *memory, node string, h hello) (*forwarder, error) {
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	body, w := io.Pipe()
 	f := &forwarder{
 		formats: formats{}, queue: make(chan frameMessage, maxQueuedFrames), moves: make(chan url.Values, 1), done: make(chan struct{}),
 		cause: session.CauseNodeLost, abort: func() { cancel(); _ = body.Close() },
 	}
+	f.account = m.open(ratelimit.Subnet(h.Request.Remote), f.abort)
 	defer context.AfterFunc(ctx, f.abort)()
 	f.running.Go(func() { _ = w.CloseWithError(f.send(lifetime, gob.NewEncoder(w), h)) })
 	accepted := make(chan struct{})
@@ -59,6 +62,7 @@ func forward(ctx context.Context, transport http.RoundTripper, node string, h he
 	case <-accepted:
 	case <-f.done:
 		if f.running.Wait(); err != nil {
+			f.account.close()
 			return nil, err
 		}
 	}
@@ -67,11 +71,14 @@ func forward(ctx context.Context, transport http.RoundTripper, node string, h he
 
 func (f *forwarder) send(ctx context.Context, e *gob.Encoder, h hello) error {
 	err := e.Encode(h)
-	for err == nil {
+	for buffer := 0; err == nil; {
 		select {
 		case m := <-f.queue:
 			err = e.Encode(m)
-			f.queued.Add(-int64(len(m.Data)))
+			size := m.size()
+			f.queued.Add(-int64(size))
+			f.account.add(-min(size, buffer)) // e keeps a buffer as large as its largest message
+			buffer = max(buffer, size)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -118,10 +125,11 @@ func (f *forwarder) call(ctx context.Context, transport http.RoundTripper, node 
 func (f *forwarder) write(_ context.Context, frame bridge.Frame) { f.enqueue(f.formats.pack(frame)) }
 
 func (f *forwarder) enqueue(m frameMessage) {
-	if len(f.queue) == cap(f.queue) || f.queued.Add(int64(len(m.Data))) > maxQueuedBytes {
+	if f.account.evicted.Load() || len(f.queue) == cap(f.queue) || f.queued.Add(int64(m.size())) > maxQueuedBytes {
 		f.abort()
 		return
 	}
+	f.account.add(m.size())
 	f.queue <- m
 }
 
@@ -138,5 +146,6 @@ func (f *forwarder) close(c session.Cause) session.Cause {
 	}
 	defer time.AfterFunc(endTimeout, f.abort).Stop()
 	f.running.Wait()
+	f.account.close()
 	return f.cause
 }

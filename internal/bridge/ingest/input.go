@@ -19,7 +19,7 @@ var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP
 
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
 // returns why the stream ended.
-func copyFrames(ctx context.Context, r bridge.Reader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
+func copyFrames(ctx context.Context, r meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
 	var times timeline
 	var sets parameterSets
 	lead, paced := maxLead[protocol]
@@ -43,7 +43,9 @@ func copyFrames(ctx context.Context, r bridge.Reader, protocol string, write fun
 		times.place(&f, now)
 		// An encoder whose clock is up to 0.2 % fast must not fall ever further behind.
 		if wait := (f.DTS-origin)/1000*998 - lead - now.Sub(began); paced && wait > 0 {
+			r.account.add(len(f.Data))
 			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
+			r.account.add(-len(f.Data))
 		}
 		write(f)
 	}

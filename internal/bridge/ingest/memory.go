@@ -15,58 +15,52 @@ import (
 // minMemory lets one connection reach the limits of its protocol.
 const minMemory = 3 * bridge.MaxFrameSize
 
-var errMemory = fmt.Errorf("%w: the node's memory for incomplete frames is used up, and this address holds the most", bridge.ErrMalformed)
+var errMemory = fmt.Errorf("%w: the node's memory for incomplete frames and queues is used up, and this address holds the most", bridge.ErrMalformed)
 
-// memory limits what all readers together hold of incomplete frames. Beyond the limit, the
-// largest reader of the address that holds the most is closed.
+// memory limits what all streams together hold of incomplete and waiting frames. Beyond the
+// limit, the largest account of the address that holds the most is evicted.
 type memory struct {
 	limit int64
 
 	mu   sync.Mutex // guards the fields below
 	used int64
-	held map[*meteredReader]int64
+	held map[*account]int64
 }
 
-type meteredReader struct {
-	bridge.Reader
+func newMemory(limit int64) *memory { return &memory{limit: limit, held: map[*account]int64{}} }
+
+// account counts bytes that are freed together. It is safe for concurrent use.
+type account struct {
 	memory  *memory
 	from    netip.Addr // zero for a source
+	free    func()
 	evicted atomic.Bool
 }
 
-// meter returns a reader that counts until it is closed.
-func (m *memory) meter(r bridge.Reader, from netip.Addr) bridge.Reader {
-	metered, ok := r.(bridge.Metered)
-	if !ok {
-		return r
-	}
-	reader := &meteredReader{Reader: r, memory: m, from: from}
-	m.mu.Lock()
-	m.held[reader] = 0
-	m.mu.Unlock()
-	metered.Meter(func(change int) {
-		for _, largest := range m.charge(reader, int64(change)) {
-			largest.evicted.Store(true)
-			_ = largest.Close()
-		}
-	})
-	return reader
-}
-
-// charge returns the readers that must give way.
-func (m *memory) charge(r *meteredReader, change int64) (evicted []*meteredReader) {
+// open returns an account that counts until it is closed or evicted. An eviction calls free on
+// the goroutine of any stream, so free must not wait for a stream or a peer.
+func (m *memory) open(from netip.Addr, free func()) *account {
+	a := &account{memory: m, from: from, free: free}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, open := m.held[r]; !open {
+	m.held[a] = 0
+	return a
+}
+
+// charge returns the accounts that must give way.
+func (m *memory) charge(a *account, change int64) (evicted []*account) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, open := m.held[a]; !open {
 		return nil
 	}
-	m.held[r] += change
+	m.held[a] += change
 	for m.used += change; m.used > m.limit; {
 		totals := map[netip.Addr]int64{}
-		for r, size := range m.held {
-			totals[r.from] += size
+		for a, size := range m.held {
+			totals[a.from] += size
 		}
-		largest := slices.MaxFunc(slices.Collect(maps.Keys(m.held)), func(a, b *meteredReader) int {
+		largest := slices.MaxFunc(slices.Collect(maps.Keys(m.held)), func(a, b *account) int {
 			return cmp.Or(cmp.Compare(totals[a.from], totals[b.from]), cmp.Compare(m.held[a], m.held[b]))
 		})
 		m.forget(largest)
@@ -76,22 +70,49 @@ func (m *memory) charge(r *meteredReader, change int64) (evicted []*meteredReade
 }
 
 // forget requires m.mu.
-func (m *memory) forget(r *meteredReader) {
-	m.used -= m.held[r]
-	delete(m.held, r)
+func (m *memory) forget(a *account) {
+	m.used -= m.held[a]
+	delete(m.held, a)
 }
 
-func (r *meteredReader) Read() (bridge.Frame, error) {
+// add records a change in bytes, which may evict this account or others.
+func (a *account) add(change int) {
+	for _, largest := range a.memory.charge(a, int64(change)) {
+		largest.evicted.Store(true)
+		largest.free()
+	}
+}
+
+func (a *account) close() {
+	a.memory.mu.Lock()
+	defer a.memory.mu.Unlock()
+	a.memory.forget(a)
+}
+
+// meteredReader is a reader with the account of its connection. Read fails after an eviction.
+type meteredReader struct {
+	bridge.Reader
+	account *account
+}
+
+// meter returns a reader that counts until it is closed. See open for free, which must end r.
+func (m *memory) meter(r bridge.Reader, from netip.Addr, free func()) meteredReader {
+	a := m.open(from, free)
+	if metered, ok := r.(bridge.Metered); ok {
+		metered.Meter(a.add)
+	}
+	return meteredReader{r, a}
+}
+
+func (r meteredReader) Read() (bridge.Frame, error) {
 	f, err := r.Reader.Read()
-	if r.evicted.Load() {
+	if r.account.evicted.Load() {
 		err = errMemory
 	}
 	return f, err
 }
 
-func (r *meteredReader) Close() error {
-	r.memory.mu.Lock()
-	r.memory.forget(r)
-	r.memory.mu.Unlock()
+func (r meteredReader) Close() error {
+	r.account.close()
 	return r.Reader.Close()
 }

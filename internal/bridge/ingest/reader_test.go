@@ -23,15 +23,19 @@ func (r *fileReader) Read() (bridge.Frame, error) {
 	if r.at += 20 * time.Millisecond; r.at > 20*time.Second {
 		return bridge.Frame{}, io.EOF
 	}
-	return bridge.Frame{Format: &bridge.Format{}, PTS: r.at, DTS: r.at}, nil
+	return bridge.Frame{Format: &bridge.Format{}, PTS: r.at, DTS: r.at, Data: []byte{0}}, nil
 }
 
 func (r *fileReader) Meter(report func(int)) { r.report = report }
 func (r *fileReader) Close() error           { r.closed = true; return nil }
 
+func (r *fileReader) meter(m *memory, from netip.Addr) meteredReader {
+	return m.meter(r, from, func() { _ = r.Close() })
+}
+
 func TestLargestReaderGivesWay(t *testing.T) {
-	m, small, large := &memory{limit: 100, held: map[*meteredReader]int64{}}, new(fileReader), new(fileReader)
-	kept, evicted := m.meter(small, netip.Addr{}), m.meter(large, netip.Addr{})
+	m, small, large := newMemory(100), new(fileReader), new(fileReader)
+	kept, evicted := small.meter(m, netip.Addr{}), large.meter(m, netip.Addr{})
 	large.report(90)
 	if small.report(10); large.closed {
 		t.Fatal("a reader was closed within the limit")
@@ -47,13 +51,13 @@ func TestLargestReaderGivesWay(t *testing.T) {
 }
 
 func TestManySmallReadersGiveWay(t *testing.T) {
-	m, honest := &memory{limit: 100, held: map[*meteredReader]int64{}}, new(fileReader)
+	m, honest := newMemory(100), new(fileReader)
 	for range 20 {
 		greedy := new(fileReader)
-		m.meter(greedy, netip.MustParseAddr("192.0.2.1"))
+		greedy.meter(m, netip.MustParseAddr("192.0.2.1"))
 		greedy.report(5)
 	}
-	m.meter(honest, netip.MustParseAddr("192.0.2.2"))
+	honest.meter(m, netip.MustParseAddr("192.0.2.2"))
 	if honest.report(30); honest.closed || m.used != 100 {
 		t.Errorf("got closed = %t and %d bytes, want the other address to make space", honest.closed, m.used)
 	}
@@ -63,7 +67,7 @@ func TestFilesArePaced(t *testing.T) {
 	for protocol, want := range map[string]time.Duration{bridge.RTMP: 18 * time.Second, bridge.RTSP: 5 * time.Second, bridge.SRT: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			copyFrames(t.Context(), new(fileReader), protocol, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
+			copyFrames(t.Context(), new(fileReader).meter(newMemory(1), netip.Addr{}), protocol, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
 			if got := time.Since(began).Round(time.Second); got != want {
 				t.Errorf("%s: got the file in %v, want %v", protocol, got, want)
 			}

@@ -34,7 +34,7 @@ type Config struct {
 	FFmpeg     *ffmpeg.Tool
 	Transcoder *transcode.Service
 
-	Memory        int64 // for incomplete frames, in bytes; at least 24 MiB are used
+	Memory        int64 // for incomplete and waiting frames, in bytes; at least 24 MiB are used
 	AudioBitrate  int   // of converted audio, in bit/s
 	RepairBFrames bool
 	Log           *slog.Logger
@@ -44,7 +44,7 @@ type Config struct {
 // forward to it. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
-	memory  memory
+	memory  *memory
 	serving sync.WaitGroup // calls of Serve and receive
 
 	mu       sync.Mutex // guards the fields below
@@ -56,7 +56,7 @@ type Service struct {
 // New returns a Service and registers its RPC handler.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, streams: map[*stream]struct{}{}, received: map[string]chan<- url.Values{}}
-	s.memory = memory{limit: max(cfg.Memory, minMemory), held: map[*meteredReader]int64{}}
+	s.memory = newMemory(max(cfg.Memory, minMemory))
 	cfg.RPC.HandleStream("POST "+forwardPath, s.receive)
 	return s
 }
@@ -118,18 +118,19 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	if k, ok := r.(bridge.KeyframeRequester); ok {
 		p.media.requestKeyframe = k.RequestKeyframe
 	}
-	r = s.memory.meter(r, netip.Addr{})
+	// Closing a source waits for its server, so an eviction leaves that to this goroutine.
+	metered := s.memory.meter(r, netip.Addr{}, func() { p.session.Close(session.CauseMalformed) })
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
-		p.session.Close(copyFrames(ctx, r, labels.Protocol, func(f bridge.Frame) { p.write(ctx, f) }, log))
+		p.session.Close(copyFrames(ctx, metered, labels.Protocol, func(f bridge.Frame) { p.write(ctx, f) }, log))
 	})
 	select {
 	case <-p.ended():
 	case <-ctx.Done():
 		p.session.Close(session.CauseDeleted)
 	}
-	_ = r.Close()
+	_ = metered.Close()
 	copying.Wait()
 	return p.close(session.CauseDeleted), nil
 }

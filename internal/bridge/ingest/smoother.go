@@ -24,6 +24,7 @@ const (
 // the video as well. Both tracks leave evenly, as late as the most delayed recent audio.
 type smoother struct {
 	audio, video chan heldFrame
+	account      *account
 	running      sync.WaitGroup
 	held         atomic.Int64  // bytes
 	written      chan struct{} // signaled when held falls; capacity 1
@@ -38,12 +39,13 @@ type heldFrame struct {
 }
 
 // startSmoother calls write from one goroutine for each track.
-func startSmoother(ctx context.Context, write func(bridge.Frame)) *smoother {
-	s := &smoother{audio: make(chan heldFrame, maxHeld), video: make(chan heldFrame, maxHeld), written: make(chan struct{}, 1)}
+func startSmoother(ctx context.Context, a *account, write func(bridge.Frame)) *smoother {
+	s := &smoother{account: a, audio: make(chan heldFrame, maxHeld), video: make(chan heldFrame, maxHeld), written: make(chan struct{}, 1)}
 	for _, queue := range []chan heldFrame{s.audio, s.video} {
 		s.running.Go(func() {
 			for f := range queue {
 				_ = retry.Sleep(ctx, time.Until(f.due)) // the rest then follows at once
+				a.add(-len(f.Data))
 				write(f.Frame)
 				s.held.Add(-int64(len(f.Data)))
 				select {
@@ -70,6 +72,7 @@ func (s *smoother) write(f bridge.Frame) {
 	if s.held.Add(int64(len(f.Data))) > maxHeldBytes/2 || len(queue) > maxHeld/2 { // so that the queue shrinks before write blocks
 		hold = 0
 	}
+	s.account.add(len(f.Data))
 	queue <- heldFrame{f, now.Add(min(hold, maxHold))}
 	for s.held.Load() > maxHeldBytes {
 		<-s.written

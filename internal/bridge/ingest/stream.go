@@ -85,8 +85,10 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 		return err
 	}
 	cause := session.CausePeerClosed
-	if r, err := e.Accept(); err == nil {
-		r = st.service.memory.meter(r, ratelimit.Subnet(st.request.Remote))
+	if conn, err := e.Accept(); err == nil {
+		holding, release := context.WithCancel(ctx) // frames wait for their time only until an eviction
+		defer release()
+		r := st.service.memory.meter(conn, ratelimit.Subnet(st.request.Remote), func() { release(); _ = conn.Close() })
 		log := cfg.Log.With("protocol", st.request.Protocol, "room", st.request.Room, "publication", st.request.Publication)
 		var copying sync.WaitGroup
 		ended := make(chan session.Cause, 1)
@@ -94,11 +96,11 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 			defer st.cancel()
 			write := func(f bridge.Frame) { st.write(ctx, f) }
 			if st.request.Protocol == bridge.SRT {
-				s := startSmoother(ctx, write)
+				s := startSmoother(holding, r.account, write)
 				defer s.close()
 				write = s.write
 			}
-			ended <- copyFrames(ctx, r, st.request.Protocol, write, log)
+			ended <- copyFrames(holding, r, st.request.Protocol, write, log)
 		})
 		if cause = st.follow(ctx); len(ended) > 0 {
 			cause = <-ended
@@ -146,7 +148,7 @@ func (st *stream) open(ctx context.Context, h hello) error {
 		case node == stages.Node.ID:
 			next, err = s.admit(ctx, client, h)
 		default:
-			next, err = forward(ctx, stages.Node.Registry.Transport(), node, h)
+			next, err = forward(ctx, stages.Node.Registry.Transport(), s.memory, node, h)
 		}
 		if err != nil {
 			return err

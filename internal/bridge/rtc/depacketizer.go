@@ -71,3 +71,11 @@ func (d *depacketizer) next(now time.Time) (bridge.Frame, bool) {
 	}
 	return bridge.Frame{}, false
 }
+
+// size returns the bytes of the packets that are not in a frame yet.
+func (d *depacketizer) size() int {
+	if d.assembler == nil {
+		return 0
+	}
+	return d.assembler.Buffered()
+}

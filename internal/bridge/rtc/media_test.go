@@ -125,6 +125,19 @@ func TestLoopback(t *testing.T) {
 	}
 }
 
+func TestIncompleteFramesAreMetered(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		s := newServer(t)
+		s.publish(t, nil, h264)
+		r := pull(t, s.url+"/whep")
+		held, most := 0, 0
+		r.(bridge.Metered).Meter(func(change int) { held += change; most = max(most, held) })
+		if size := len(read(t, r, 50)[frames.H264][0].Data); most < size/2 || most > 3*size {
+			t.Errorf("got at most %d bytes, want about one frame of %d", most, size)
+		}
+	})
+}
+
 func TestTracksShareAClock(t *testing.T) {
 	for audio, video := range map[*bridge.Format]*bridge.Format{opus: h264, pcmu: vp8} {
 		sim.Run(t, func(t *testing.T) {

@@ -28,7 +28,7 @@ const (
 )
 
 // Pull plays a stream of a WHEP server, with the secret as the bearer token. ctx bounds only
-// the setup. The Reader is also a bridge.KeyframeRequester.
+// the setup. The Reader is also a bridge.KeyframeRequester and bridge.Metered.
 func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Reader, error) {
 	media, mediaErr := newMediaEngine(pulledCodecs())
 	reports, reportErr := report.NewReceiverInterceptor(report.WithReceiverLoggerFactory(silentLogs()))
@@ -63,8 +63,10 @@ type reader struct {
 	// Only Read uses the fields below.
 	audio, video depacketizer
 	poll         <-chan time.Time
-	now          time.Time // all packets that arrived before it have been pushed
-	requested    time.Time // of the last keyframe request
+	now          time.Time        // all packets that arrived before it have been pushed
+	requested    time.Time        // of the last keyframe request
+	report       func(change int) // may be nil
+	reported     int              // bytes
 }
 
 // arrival is a packet with its codec, or a sender report.
@@ -154,6 +156,10 @@ func (r *reader) Read() (bridge.Frame, error) {
 		if f, ok := r.video.next(r.now); ok {
 			return f, nil
 		}
+		if size := r.audio.size() + r.video.size(); r.report != nil && size != r.reported {
+			r.report(size - r.reported)
+			r.reported = size
+		}
 		select {
 		case a := <-r.arrivals:
 			r.handle(a)
@@ -185,6 +191,9 @@ func (r *reader) handle(a arrival) {
 		r.end(err)
 	}
 }
+
+// Meter implements bridge.Metered.
+func (r *reader) Meter(report func(change int)) { r.report = report }
 
 // RequestKeyframe implements bridge.KeyframeRequester.
 func (r *reader) RequestKeyframe() { r.wantsKeyframe.Store(true) }
