@@ -3,11 +3,24 @@
 package encoders_test
 
 import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4/seekablebuffer"
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -16,17 +29,16 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// TestE2EHLSAndMix reads a publication with AAC, or its mix, by HLS.
+// TestE2EHLSAndMix reads a publication with AAC, or its mix, by HLS. x264 makes B-frames by default.
 func TestE2EHLSAndMix(t *testing.T) {
-	for _, name := range []string{"rtmp/main", "rtmp/mix", "srt/main", "srt/mix"} {
+	const fast = "-preset veryfast -g 30"
+	for name, options := range map[string]string{"rtmp/defaults": "", "rtmp/main": fast + " -bf 0", "rtmp/mix": fast, "srt/main": fast, "srt/mix": fast} {
 		t.Run(name, func(t *testing.T) {
 			protocol, program, _ := strings.Cut(name, "/")
 			ffmpeg := gatewaytest.FFmpegs(t)[0]
 			n := fixture.Start(t, func(c *gateway.Config) { c.FFmpeg, c.SRT, c.TranscodeSlots = ffmpeg, ":0", 4 })
 			n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
-			// HLS gives B-frames negative composition offsets, by which ffmpeg's reader delays the video.
-			bFrames := map[string]string{"main": "0", "mix": "3"}[program]
-			publish(t, n, ffmpeg, protocol, "-c:v libx264 -preset veryfast -g 30 -c:a aac -bf "+bFrames)
+			publish(t, n, ffmpeg, protocol, "-c:v libx264 -c:a aac "+options)
 			fixture.WaitLive(t, n.LocalURL(), "demo")
 			if program == "mix" {
 				fixture.RequestOK(t, n.Node, "PATCH", "/v1/rooms/demo", `{"mix":{"height":180},"program":"mix"}`)
@@ -36,14 +48,62 @@ func TestE2EHLSAndMix(t *testing.T) {
 			}
 			harness.Pause(t, 5*harness.SettleTime) // the mix adapts to late audio
 			fixture.HLSOpen(t, n)
+			server := n.LocalURL()
+			if program != "mix" && !strings.Contains(options, "-bf 0") {
+				server = withoutNegativeOffsets(t, server)
+			}
 			file := filepath.Join(t.TempDir(), "hls.mkv")
-			recordingtest.FFmpeg(t, "-v", "fatal", "-i", n.LocalURL()+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
+			recordingtest.FFmpeg(t, "-v", "fatal", "-i", server+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
 			frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file)
 			if t.Log(frames, offsets); slices.Min(frames) < 200 || len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
 				t.Errorf("got %v frames and beeps %v after their flashes, want 200 frames and 5 beeps, all within 45 ms", frames, offsets)
 			}
 		})
 	}
+}
+
+// withoutNegativeOffsets returns the URL of a proxy that presents both tracks of HLS 200 ms later.
+// That leaves B-frames no negative composition offset, by which ffmpeg's MP4 reader would delay
+// only the video.
+func withoutNegativeOffsets(t *testing.T, server string) string {
+	t.Helper()
+	var reordered atomic.Bool
+	delay := func(resp *http.Response) error {
+		name := resp.Request.URL.Path
+		if resp.StatusCode != http.StatusOK || path.Ext(name) != ".m4s" {
+			return nil
+		}
+		var parts fmp4.Parts
+		data, err := io.ReadAll(resp.Body)
+		if err = errors.Join(err, resp.Body.Close(), parts.Unmarshal(data)); err != nil {
+			return err
+		}
+		for _, part := range parts {
+			if strings.Contains(name, "/audio") {
+				part.Tracks[0].BaseTime += 48000 / 5
+				continue
+			}
+			for _, s := range part.Tracks[0].Samples {
+				reordered.CompareAndSwap(false, s.PTSOffset != 0)
+				s.PTSOffset += 90000 / 5
+			}
+		}
+		var b seekablebuffer.Buffer
+		err = parts.Marshal(&b)
+		resp.Body = io.NopCloser(bytes.NewReader(b.Bytes()))
+		resp.Header.Set("Content-Length", strconv.Itoa(b.Len()))
+		return err
+	}
+	proxy := httptest.NewServer(&httputil.ReverseProxy{ModifyResponse: delay, Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: strings.TrimPrefix(server, "http://")})
+		r.Out.Header.Del("Range")
+	}})
+	t.Cleanup(func() {
+		if proxy.Close(); !reordered.Load() {
+			t.Error("got no B-frames")
+		}
+	})
+	return proxy.URL
 }
 
 // TestE2EWithoutFFmpeg plays the track that needs no conversion, in a page that was waiting and
