@@ -37,6 +37,7 @@ type header struct {
 	// transportSeq is written when hasTransport is set.
 	transportSeq uint16
 	hasTransport bool
+	playoutDelay uint32 // the whole extension element, or 0
 }
 
 // put writes the header to b, which must hold maxHeader bytes, and returns its length.
@@ -61,6 +62,10 @@ func (h *header) put(b []byte) int {
 		b[n] = id<<4 | 1
 		binary.BigEndian.PutUint16(b[n+1:], h.transportSeq)
 		n += 3
+	}
+	if h.playoutDelay != 0 {
+		binary.BigEndian.PutUint32(b[n:], h.playoutDelay)
+		n += 4
 	}
 	n = h.putForwarded(b, n)
 	if n == start {

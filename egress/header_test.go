@@ -109,6 +109,7 @@ func BenchmarkHeader(b *testing.B) {
 
 func TestHeaderAllocations(t *testing.T) {
 	h, buf := typicalHeader()
+	h.playoutDelay = 0x52 << 24
 	if got := testing.AllocsPerRun(500, func() { h.put(buf) }); got != 0 {
 		t.Errorf("got %v allocations, want none", got)
 	}

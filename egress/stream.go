@@ -66,7 +66,10 @@ type Stream struct {
 	viewer        *Viewer
 	kind, mid     string
 	ssrc, rtxSSRC uint32
-	ids           extensionIDs
+
+	// SetPlayoutDelay changes these under Viewer.mu.
+	ids          extensionIDs
+	playoutDelay uint32 // see header
 
 	// Guarded by Viewer.mu.
 	current     *binding
@@ -387,6 +390,9 @@ func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 		mid:         s.mid,
 		ids:         &s.ids,
 		forward:     p.Extensions,
+
+		// On every packet, because the kernel splits only runs of equal size.
+		playoutDelay: s.playoutDelay,
 	}
 }
 

@@ -1,0 +1,48 @@
+package egress
+
+import (
+	"encoding/hex"
+	"testing"
+	"time"
+)
+
+func TestPlayoutDelay(t *testing.T) {
+	for name, tc := range map[string]struct {
+		id     uint8
+		limits []time.Duration
+		want   string
+	}{
+		"the source's":   {5, nil, "001002"},
+		"zero":           {5, []time.Duration{0, 0}, "000000"},
+		"a range":        {14, []time.Duration{409 * time.Millisecond, 10 * time.Second}, "0283e8"},
+		"out of range":   {5, []time.Duration{-time.Second, time.Hour}, "000fff"},
+		"reversed":       {5, []time.Duration{time.Second, 0}, "064064"},
+		"not negotiated": {0, []time.Duration{0, 0}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, v, client := start(t, gcm, []StreamConfig{{Kind: "video", SSRC: videoSSRC, RTXSSRC: videoRTX, Extensions: map[ExtensionKind]uint8{ExtensionPlayoutDelay: tc.id}}})
+			s, src := v.Stream("video"), newTrack(90000)
+			if tc.limits != nil {
+				s.SetPlayoutDelay(tc.limits[0], tc.limits[1])
+			}
+			receive := func(ssrc uint32) (seq uint16) {
+				t.Helper()
+				got := client.takeRTP(ssrc)
+				if len(got) != 1 {
+					t.Fatalf("got %d packets, want 1", len(got))
+				}
+				if h := got[0].Header; hex.EncodeToString(h.GetExtension(tc.id)) != tc.want || len(h.Extensions) != len(tc.want)/6 {
+					t.Errorf("got the extensions %v, want only %q", h.Extensions, tc.want)
+				}
+				return got[0].SequenceNumber
+			}
+			p := src.key(base, 0, "key")
+			p.Extensions = []HeaderExtension{{ExtensionPlayoutDelay, []byte{0, 0x10, 2}}}
+			s.Join(src, videoFormat, []*Packet{p})
+			seq := receive(videoSSRC)
+			s.SetPlayoutDelay(time.Minute, time.Minute) // too late
+			client.nack(v, videoSSRC, seq)
+			receive(videoRTX)
+		})
+	}
+}
