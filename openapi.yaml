@@ -81,6 +81,7 @@ paths:
             Cache-Control: { schema: { type: string } }
             Sluice-Access: &access { schema: { type: string, const: public }, description: The viewer was admitted only because the room is public. }
             Sluice-Fallback: &fallback { schema: { type: string, const: hls }, description: "For an authorized viewer: the room also offers HLS." }
+            Sluice-Latency: { schema: { type: string }, description: "For a viewer whose latency is not `auto`: that value and the jitter buffer target in milliseconds, as in `smooth;buffer=400`." }
             Sluice-Encryption: &encryption { schema: { type: string, const: sframe }, description: "For an authorized client: the room is end-to-end encrypted, and its frames need the key." }
             Link: { schema: { type: string }, description: "One line per ICE server (`rel=\"ice-server\"`) and per session extension (events, and layer selection for viewers)." }
           content:
@@ -152,6 +153,7 @@ paths:
         - { name: video, in: query, schema: { type: boolean }, description: "`false` starts with the video paused." }
         - { name: maxWidth, in: query, schema: { type: integer, minimum: 0, maximum: 65535 }, description: The initial size hint. }
         - { name: maxHeight, in: query, schema: { type: integer, minimum: 0, maximum: 65535 }, description: The initial size hint. }
+        - { name: latency, in: query, schema: { type: string }, description: "`auto`, `lowest` or `smooth` replaces the room's `latency`. Any other value is ignored." }
         - { name: follow, in: query, schema: { type: string, enum: [speakers] }, description: "The session carries the audio of one of the loudest publications. Requires `budget`, and a URL without a publication. Anonymous viewers of a public room get 401." }
         - { name: except, in: query, schema: { type: string }, description: "With `follow`: up to 8 publications to leave out, separated by commas." }
         - { name: Prefer, in: header, schema: { type: string }, description: "`whep-counter-offer` if the client can handle a 406." }
@@ -2509,6 +2511,7 @@ components:
         transcode: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` adds smaller layers and other codecs while the room is watched; needs ffmpeg. Default: `off`." }
         hls: { type: [boolean, "null"], description: Whether the program is also served as low-latency HLS. }
         rtsp: { type: [boolean, "null"], description: "Whether viewers may play by RTSP, on nodes with `--rtsp`. Turning it off ends their sessions." }
+        latency: { type: [string, "null"], enum: ["", auto, lowest, smooth, null], description: "For new WHEP sessions without a `budget`: `lowest` shows each frame at once, and `smooth` buffers against jitter. Default: `auto`, which leaves it to the player." }
         direct: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` lets small calls connect browser to browser, which reveals the participants' addresses to each other. Default: `off`." }
         waiting_room: { type: [boolean, "null"], description: Whether a moderator admits each participant. }
         e2ee: { type: [boolean, "null"], description: "Whether clients encrypt the media end to end. It excludes `record`, `transcode`, `hls`, `rtsp` and `mix` (409 `room-encrypted`), and cannot change while the room has a publisher or a running recording (409 `room-in-use`)." }
@@ -2649,7 +2652,7 @@ components:
     room:
       type: object
       additionalProperties: false
-      required: [name, title, poster, listed, wait, conflict, members, max_publications, max_viewers, history, record, program, locked, protected, public, guests, member_proof, transcode, hls, rtsp, backup, program_audio, mix, direct, waiting_room, e2ee, warnings, created, on_air, live, publications, viewers, audience, urls]
+      required: [name, title, poster, listed, wait, conflict, members, max_publications, max_viewers, history, record, program, locked, protected, public, guests, member_proof, transcode, hls, rtsp, latency, backup, program_audio, mix, direct, waiting_room, e2ee, warnings, created, on_air, live, publications, viewers, audience, urls]
       properties:
         name: { $ref: "#/components/schemas/name" }
         title: { type: string }
@@ -2671,6 +2674,7 @@ components:
         transcode: { type: string, enum: ["off", auto] }
         hls: { type: boolean }
         rtsp: { type: boolean }
+        latency: { type: string, enum: [auto, lowest, smooth] }
         direct: { type: string, enum: ["off", auto] }
         waiting_room: { type: boolean }
         e2ee: { type: boolean }
@@ -2737,6 +2741,7 @@ components:
         transcode: "off"
         hls: false
         rtsp: false
+        latency: auto
         direct: "off"
         waiting_room: false
         e2ee: false

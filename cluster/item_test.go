@@ -125,7 +125,8 @@ func testItemUpgradeGate(t *testing.T) {
 		_, put := s.PutItem(t.Context(), Request{}, Item{Kind: SourceItem, Room: "room-000", Name: "x"})
 		_, create := s.CreateRoom(t.Context(), Request{}, Room{Name: "a", RTSP: true, HLS: true})
 		_, update := s.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000", RTSP: true}, 0)
-		for i, err := range []error{put, create, update} {
+		_, latency := s.CreateRoom(t.Context(), Request{}, Room{Name: "b", Latency: "smooth"})
+		for i, err := range []error{put, create, update, latency} {
 			if !errors.Is(err, ErrUpgrade) || !strings.HasSuffix(err.Error(), " "+old.name) {
 				t.Errorf("%s, write %d: got %v, want ErrUpgrade naming %s", s.name, i, err, old.name)
 			}

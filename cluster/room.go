@@ -40,6 +40,8 @@ type Room struct {
 	Title  string `json:",omitempty"` // shown to viewers
 	Poster string `json:",omitempty"` // the URL of an image
 	Listed bool   `json:",omitempty"` // the room is in the list of streams while it is public
+
+	Latency string `json:",omitempty"` // of viewers: "lowest", "smooth", or "" for automatic; also version 3
 }
 
 // Mix describes a publication that is composed of a room's other publications.
@@ -64,7 +66,9 @@ func (r Room) hasV2Fields() bool {
 }
 
 // hasV3Fields reports whether r uses a field that command version 2 lacks.
-func (r Room) hasV3Fields() bool { return r.RTSP || r.Title != "" || r.Poster != "" || r.Listed }
+func (r Room) hasV3Fields() bool {
+	return r.RTSP || r.Title != "" || r.Poster != "" || r.Listed || r.Latency != ""
+}
 
 // Revocation invalidates tokens before they expire. A token is revoked if it matches
 // every non-empty one of TokenID, Identity, Room and Before. At least one must be set.

@@ -114,6 +114,10 @@ func (g *Gateway) openRooms(context.Context) error {
 	g.edges = placement.NewEdges(g.node, g.rpc, g.sfu, g.relay, g.log)
 	g.whip = &whip.Endpoint{Rooms: g.sfu, Sessions: sessions}
 	g.whep = &whep.Endpoint{Rooms: g.sfu, Sessions: sessions, CounterOffer: cfg.WHEPCounterOffer, ServerOffer: cfg.WHEPServerOffer}
+	g.whep.RoomLatency = func(name string) whep.Latency {
+		r, _ := g.node.Registry.Room(name)
+		return whep.Latency(r.Latency)
+	}
 	g.roomRate = ratelimit.NewRooms()
 	g.rooms = room.New(room.Config{
 		Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, MaxRooms: cfg.MaxRooms, Rate: g.roomRate, Log: g.log,

@@ -29,6 +29,9 @@ type Endpoint struct {
 	// ServerOffer makes the endpoint respond to an empty POST with its own offer, as in
 	// the first drafts of WHEP.
 	ServerOffer bool
+	// RoomLatency returns the latency for the viewers of a room that ask for none and have no
+	// budget. A nil function or an invalid result means LatencyAuto.
+	RoomLatency func(room string) Latency
 
 	viewers       sse.ByID[*viewer]
 	subscriptions sse.ByID[*sfu.Subscription] // by public ID
@@ -36,9 +39,10 @@ type Endpoint struct {
 
 // request holds what a POST says about the session to open, apart from its offer.
 type request struct {
-	setup  session.ViewerSetup
-	resume sfu.Resume
-	query  offerQuery
+	setup   session.ViewerSetup
+	resume  sfu.Resume
+	query   offerQuery
+	latency Latency
 }
 
 // Post creates a viewer's session with the given labels. An empty publication means the
@@ -68,12 +72,14 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	if query.hint != (sfu.Selection{}) && resume.Selection == (sfu.Selection{}) {
 		resume.Selection = query.hint
 	}
+	req := request{setup, resume, query, e.latencyOf(labels.Room, query)}
 	preferred := prefersCounterOffer(r.Header)
-	s, countered, err := e.admitAndOpen(r.Context(), body, request{setup, resume, query}, preferred || e.CounterOffer)
+	s, countered, err := e.admitAndOpen(r.Context(), body, req, preferred || e.CounterOffer)
 	if err != nil {
 		return err
 	}
 	e.addLinks(w.Header(), s.ID())
+	req.latency.setHeader(w.Header())
 	if countered {
 		if preferred {
 			w.Header().Set("Preference-Applied", counterOffer)
@@ -135,7 +141,7 @@ func (e *Endpoint) open(
 	opened := make(chan struct{}) // closed once s has its final value
 	defer close(opened)
 	v := newViewer(video)
-	v.budget, v.speakers = req.query.budget, req.query.speakers
+	v.budget, v.speakers, v.latency = req.query.budget, req.query.speakers, req.query.latency
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
 		Session: session.PublicID(setup.ID),
 		Ended: func() {
@@ -172,6 +178,7 @@ func (e *Endpoint) open(
 	setup.Connected = func(media *egress.Viewer, sections []session.ViewerSection) {
 		v.connected(media)
 		profile.connected(media, sections)
+		req.latency.apply(media.Stream("video"))
 		sub.Start(sink("audio", media, sections), sink("video", media, sections))
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return profile.diagnose(sub, now) }

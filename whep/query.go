@@ -36,6 +36,7 @@ type offerQuery struct {
 	speakers bool
 	steering sfu.Steering
 	hint     sfu.Selection
+	latency  Latency // "" leaves it to the room
 }
 
 // parseOfferQuery parses the query of an offer for a publication, or for the program if
@@ -61,6 +62,9 @@ func parseOfferQuery(values url.Values, publication string) (q offerQuery, err e
 		budget: values.Get(BudgetParameter), speakers: values.Get(FollowParameter) == FollowSpeakers,
 		steering: sfu.Steering{NoAudio: isFalse("audio"), NoVideo: isFalse("video"), Priority: number("priority", adapt.MaxPriority)},
 		hint:     sfu.Selection{MaxWidth: number("maxWidth", 1<<16-1), MaxHeight: number("maxHeight", 1<<16-1)},
+	}
+	if l := Latency(values.Get(latencyParameter)); l.Valid() { // other values have always been accepted, in a budget too
+		q.latency = l
 	}
 	if list := values.Get("except"); list != "" {
 		q.steering.Except = strings.SplitN(list, ",", maxExcept+1)
@@ -118,6 +122,7 @@ func (e *Endpoint) Target(id string) (publication string, query url.Values, ok b
 	}
 	set(v.budget != "", BudgetParameter, v.budget)
 	set(v.speakers, FollowParameter, FollowSpeakers)
+	set(v.latency != "", latencyParameter, string(v.latency))
 	set(len(s.Except) > 0, "except", strings.Join(s.Except, ","))
 	set(s.Priority > 0, "priority", strconv.Itoa(s.Priority))
 	set(s.NoAudio, "audio", "false")

@@ -16,6 +16,7 @@ type viewer struct {
 	// From the offer's query.
 	budget   string
 	speakers bool
+	latency  Latency
 
 	// emitMu is held while layers are looked up and emitted. It is taken before mu.
 	emitMu sync.Mutex

@@ -104,7 +104,7 @@ func setCommonHeaders(h http.Header, requestID string) {
 	// In the Fetch standard, "*" does not cover Authorization.
 	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, If-Match, If-None-Match, ETag, Link, Prefer, Last-Event-ID, Idempotency-Key")
 	h.Set("Access-Control-Allow-Methods", "OPTIONS, GET, HEAD, POST, PUT, PATCH, DELETE")
-	h.Set("Access-Control-Expose-Headers", "Location, ETag, Link, Accept-Patch, Accept-Post, Retry-After, WWW-Authenticate, Preference-Applied, Idempotency-Replayed, Sluice-Access, Sluice-Encryption, Sluice-Fallback, Access-Control-Allow-Methods")
+	h.Set("Access-Control-Expose-Headers", "Location, ETag, Link, Accept-Patch, Accept-Post, Retry-After, WWW-Authenticate, Preference-Applied, Idempotency-Replayed, Sluice-Access, Sluice-Encryption, Sluice-Fallback, Sluice-Latency, Access-Control-Allow-Methods")
 	h.Set("Access-Control-Max-Age", "86400")
 }
 

@@ -29,7 +29,7 @@ type roomsCmd struct {
 	Update struct {
 		roomArg      `embed:""`
 		roomSettings `embed:""`
-		Reset        []string `placeholder:"SETTING,..." enum:"wait,conflict,max-publications,max-viewers,history,password,members,member-proof,guests,public,record,program,locked,transcode,hls,rtsp,backup,program-audio,mix,direct,waiting-room,e2ee,title,poster,listed" env:"-" help:"Settings to restore to their defaults. This is how to remove the password."`
+		Reset        []string `placeholder:"SETTING,..." enum:"wait,conflict,max-publications,max-viewers,history,password,members,member-proof,guests,public,record,program,locked,transcode,hls,rtsp,latency,backup,program-audio,mix,direct,waiting-room,e2ee,title,poster,listed" env:"-" help:"Settings to restore to their defaults. This is how to remove the password."`
 	} `cmd:"" help:"Change a room's settings, and show it. Other settings are kept, and the room becomes permanent. The moderate grant is enough for --locked, --program, --program-audio, --backup and the mix."`
 	Delete   roomArg `cmd:"" aliases:"rm" help:"Delete a room and end all its sessions."`
 	Sessions struct {

@@ -32,6 +32,7 @@ type roomSettings struct {
 	Transcode    *string     `json:"transcode,omitzero" enum:"off,auto" env:"-" help:"With auto, smaller sizes and other codecs are made for viewers that need them. By default, off."`
 	HLS          *bool       `json:"hls,omitzero" negatable:"" env:"-" help:"Serve the program as HLS too."`
 	RTSP         *bool       `json:"rtsp,omitzero" negatable:"" env:"-" help:"Let viewers play by RTSP, on nodes with --rtsp."`
+	Latency      *string     `json:"latency,omitzero" enum:"auto,lowest,smooth" env:"-" help:"Whether new WebRTC viewers get the lowest delay, or a buffer against jitter. By default, auto."`
 	Backup       *string     `json:"backup,omitzero" placeholder:"NAME" env:"-" help:"Publication that replaces the program while that sends nothing."`
 	ProgramAudio *string     `json:"program_audio,omitzero" placeholder:"NAME" env:"-" help:"Publication that supplies the program's audio. By default, the program's own."`
 	Mix          mixSettings `json:"mix,omitzero" embed:"" prefix:"mix-"`

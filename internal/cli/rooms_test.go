@@ -92,11 +92,11 @@ func TestRoomSettings(t *testing.T) {
 	rooms := roomsOf(t, n.URL())
 	const password = ` "pass" #1 ü`
 	got := decodeOutput[roomView](t, rooms("create studio --json --wait --public true --conflict replace --max-publications 3 --max-viewers 1,000 --history -1 "+
-		"--member-proof token --guests subscribe --record auto --program cam --transcode auto --hls --rtsp --backup spare --program-audio mic --direct auto --waiting-room", "--members", "Ann B;x,bob", "--password-file", keyFile(t, "\ufeff"+password+" \t\r\n  \r\n")))
+		"--member-proof token --guests subscribe --record auto --program cam --transcode auto --hls --rtsp --latency smooth --backup spare --program-audio mic --direct auto --waiting-room", "--members", "Ann B;x,bob", "--password-file", keyFile(t, "\ufeff"+password+" \t\r\n  \r\n")))
 	want := roomView{
 		Name: "studio", Wait: true, Public: true, Conflict: "replace", MaxPublications: 3, MaxViewers: 1000, History: -1, MemberProof: "token",
 		Guests: []string{"subscribe"}, Record: "auto", Program: "cam", Members: []string{"Ann B;x", "bob"}, Protected: true,
-		Transcode: "auto", HLS: true, RTSP: true, Backup: "spare", ProgramAudio: "mic", Direct: "auto", WaitingRoom: true,
+		Transcode: "auto", HLS: true, RTSP: true, Latency: "smooth", Backup: "spare", ProgramAudio: "mic", Direct: "auto", WaitingRoom: true,
 		Created: got.Created, URLs: got.URLs, Warnings: got.Warnings,
 	}
 	if !reflect.DeepEqual(got, want) {

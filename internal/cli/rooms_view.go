@@ -18,7 +18,7 @@ type roomView struct {
 	MaxPublications                       int    `json:"max_publications"`
 	MaxViewers                            int    `json:"max_viewers"`
 	MemberProof                           string `json:"member_proof"`
-	Transcode, Backup, Direct             string
+	Transcode, Backup, Direct, Latency    string
 	Title, Poster                         string
 	Audience                              int // 0 from an older node
 	HLS, RTSP, E2EE, Listed               bool
@@ -82,6 +82,7 @@ func (r roomView) fields() [][]string {
 		{"transcode", r.Transcode},
 		{"hls", yesNo(r.HLS)},
 		{"rtsp", yesNo(r.RTSP)},
+		{"latency", r.Latency},
 		{"direct", r.Direct},
 		{"e2ee", yesNo(r.E2EE)},
 		{"record", r.Record},

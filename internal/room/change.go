@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/whep"
 )
 
 const (
@@ -51,6 +52,7 @@ type Change struct {
 	Transcode    jsonbody.Field[string]    `json:"transcode" want:"\"off\" or \"auto\""`
 	HLS          jsonbody.Field[bool]      `json:"hls"`
 	RTSP         jsonbody.Field[bool]      `json:"rtsp"`
+	Latency      jsonbody.Field[string]    `json:"latency" want:"\"auto\", \"lowest\" or \"smooth\""`
 	Backup       jsonbody.Field[string]    `json:"backup"`
 	ProgramAudio jsonbody.Field[string]    `json:"program_audio"`
 	Mix          jsonbody.Field[mixChange] `json:"mix"`
@@ -69,7 +71,7 @@ type Change struct {
 func (c Change) IsModeration() bool {
 	administration := c.Name.Set || c.Wait.Set || c.Conflict.Set || c.MaxPublications.Set || c.MaxViewers.Set || c.History.Set ||
 		c.Password.Set || c.Members.Set || c.Record.Set || c.Public.Set || c.Guests.Set || c.MemberProof.Set || c.Transcode.Set || c.HLS.Set ||
-		c.RTSP.Set || c.Direct.Set || c.E2EE.Set || c.Title.Set || c.Poster.Set || c.Listed.Set
+		c.RTSP.Set || c.Latency.Set || c.Direct.Set || c.E2EE.Set || c.Title.Set || c.Poster.Set || c.Listed.Set
 	return (c.Locked.Set || c.WaitingRoom.Set || c.Program.Set || c.Backup.Set || c.ProgramAudio.Set || c.Mix.Set) && !administration
 }
 
@@ -101,6 +103,8 @@ func (c Change) validate() error {
 		return problem.InvalidField("transcode must be off or auto.")
 	case !slices.Contains([]string{"", DirectOff, DirectAuto}, c.Direct.Value):
 		return problem.InvalidField("direct must be off or auto.")
+	case c.Latency.Value != "" && !whep.Latency(c.Latency.Value).Valid():
+		return problem.InvalidField("latency must be auto, lowest or smooth.")
 	case len(c.Password.Value) > auth.MaxPassword:
 		return problem.InvalidField("password must have at most %d bytes.", auth.MaxPassword)
 	case !access.ValidProof(c.MemberProof.Value):
@@ -153,6 +157,10 @@ func (e edit) apply(r cluster.Room) cluster.Room {
 	c.Title.Apply(&r.Title)
 	c.Poster.Apply(&r.Poster)
 	c.Listed.Apply(&r.Listed)
+	c.Latency.Apply(&r.Latency)
+	if r.Latency == string(whep.LatencyAuto) {
+		r.Latency = "" // the default needs no upgrade of the registry
+	}
 	if c.Direct.Set {
 		r.Direct = c.Direct.Value == DirectAuto
 	}

@@ -3,6 +3,7 @@
  * @module
  */
 import { InfoReader } from '../assets/client/player/info.js';
+import { DisplayDelay } from '../assets/client/player/latency.js';
 import { placeOver } from '../assets/client/player/takeover.js';
 import { Player, Publisher } from '../assets/client/sluice.js';
 import { TokenSource, lifetimeOf } from '../assets/client/tokensource.js';
@@ -21,7 +22,7 @@ const valid = () => ({ server: location.origin, room: 'garden', video: document.
 
 function invalidOptions() {
   const common = [{ server: undefined }, { server: 'example.org' }, { room: '..' }, { room: undefined }, { token: 1 }, { publication: 1 }];
-  for (const { Class, cases } of [{ Class: Player, cases: [{ video: null }, { mode: 'dash' }] }, { Class: Publisher, cases: [{ stream: null }, { maxBitrate: -1 }] }]) {
+  for (const { Class, cases } of [{ Class: Player, cases: [{ video: null }, { mode: 'dash' }, { latency: 'low' }] }, { Class: Publisher, cases: [{ stream: null }, { maxBitrate: -1 }] }]) {
     for (const option of /** @type {object[]} */ ([...common, ...cases])) {
       let named;
       try {
@@ -125,6 +126,14 @@ function cover() {
   }
 }
 
+function displayDelay() {
+  const delay = new DisplayDelay();
+  for (const [receiveTime, presentationTime] of [[0, 900], [2900, 3000], [3091, 3100], [3180, 3200], [undefined, 3300]]) {
+    delay.add(/** @type {VideoFrameCallbackMetadata} */ ({ receiveTime, presentationTime, expectedDisplayTime: 0 }));
+  }
+  equal('the display delay, and that after a freeze', [delay.median(3300), delay.median(6000)], [20, null]);
+}
+
 export async function run() {
   invalidOptions();
   await states();
@@ -132,5 +141,6 @@ export async function run() {
   await tokens();
   await infoAfterFailure();
   cover();
+  displayDelay();
   return failures;
 }

@@ -39,6 +39,7 @@ export interface Room {
   transcode?: string;
   hls?: boolean;
   rtsp?: boolean;
+  latency?: string;
   title?: string;
   poster?: string;
   listed?: boolean;

@@ -34,6 +34,9 @@ export type { Emitter };
 
 // Playing and publishing
 
+/** "lowest" shows each frame at once, "smooth" buffers against jitter, and "auto" lets the browser decide. */
+export type Latency = 'auto' | 'lowest' | 'smooth';
+
 export interface PlayerOptions {
   /** The node's URL. By default, the node that served the client; the npm package has no default. */
   server?: string | URL;
@@ -47,6 +50,8 @@ export interface PlayerOptions {
   mode?: 'auto' | 'webrtc' | 'hls';
   /** Asks for a node in this region. */
   region?: string;
+  /** By default, the room's. It does not affect HLS. */
+  latency?: Latency;
   /** With false, layers larger than the element are allowed. */
   fit?: boolean;
   /** With false, the player starts paused. */
@@ -99,6 +104,8 @@ export class Player extends Emitter<PlayerEvents> {
   /** The response that caused the state, if one did. */
   readonly error: SluiceError | null;
   readonly protocol: 'webrtc' | 'hls';
+  /** From a frame's last packet to its display: the median of the last 2 s. Null on HLS, without frames, or if the browser does not tell. */
+  readonly displayDelayMs: number | null;
   readonly info: StreamInfo;
   readonly layers: readonly Layer[];
   /** For debugging. Any release may change it. */
@@ -127,6 +134,7 @@ export interface PlayerAttributes {
   publication?: string;
   mode?: 'auto' | 'webrtc' | 'hls';
   region?: string;
+  latency?: Latency;
   /** Replaces the room's poster. */
   poster?: string;
   muted?: boolean;

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/room/audience"
 	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/whep"
 )
 
 type roomView struct {
@@ -33,6 +34,7 @@ type roomView struct {
 	Transcode       string       `json:"transcode"`
 	HLS             bool         `json:"hls"`
 	RTSP            bool         `json:"rtsp"`
+	Latency         whep.Latency `json:"latency"`
 	Backup          *string      `json:"backup"`
 	ProgramAudio    *string      `json:"program_audio"`
 	Mix             *mixView     `json:"mix"`
@@ -121,6 +123,7 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		Transcode:       room.TranscodeOff,
 		HLS:             r.HLS,
 		RTSP:            r.RTSP,
+		Latency:         cmp.Or(whep.Latency(r.Latency), whep.LatencyAuto),
 		Backup:          httpx.StringOrNil(r.Backup),
 		ProgramAudio:    httpx.StringOrNil(r.ProgramAudio),
 		callSettings:    callSettingsOf(r),

@@ -86,6 +86,10 @@ func NewPeerConnection(t *testing.T) *webrtc.PeerConnection {
 	if err := media.RegisterDefaultCodecs(); err != nil {
 		t.Fatal(err)
 	}
+	playoutDelay := webrtc.RTPHeaderExtensionCapability{URI: "http://www.webrtc.org/experiments/rtp-hdrext/playout-delay"}
+	if err := media.RegisterHeaderExtension(playoutDelay, webrtc.RTPCodecTypeVideo); err != nil {
+		t.Fatal(err)
+	}
 	set := webrtc.SettingEngine{
 		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled},
 	}

@@ -42,6 +42,7 @@ function readForm() {
     backup: $input('room-backup').value || null,
     transcode: $input('room-transcode').checked ? 'auto' : 'off',
     hls: $input('room-hls').checked,
+    latency: $select('room-latency').value,
     rtsp: $input('room-rtsp').checked,
     title: $input('room-label').value.trim(),
     poster: $input('room-poster').value,
@@ -74,6 +75,7 @@ function writeForm(settings) {
   $input('room-backup').value = settings.backup ?? '';
   $input('room-transcode').checked = settings.transcode === 'auto';
   $input('room-hls').checked = settings.hls;
+  $select('room-latency').value = settings.latency;
   $input('room-rtsp').checked = settings.rtsp;
   $input('room-label').value = settings.title;
   $input('room-poster').value = settings.poster;

@@ -10,7 +10,7 @@
 export const DEFAULTS = {
   name: '', public: false, locked: false, password: '', guests: ['publish', 'subscribe'], members: [], member_proof: '',
   wait: false, record: 'off', conflict: 'reject', program: null, max_viewers: 0, max_publications: 0, history: 0,
-  transcode: 'off', hls: false, program_audio: null, backup: null, mix: null,
+  transcode: 'off', hls: false, latency: 'auto', program_audio: null, backup: null, mix: null,
   direct: 'off', waiting_room: false, e2ee: false, rtsp: false, title: '', poster: '', listed: false,
 };
 
@@ -19,7 +19,7 @@ const LABELS = {
   name: 'Name', public: 'Public', locked: 'Locked', password: 'Password', guests: 'Guests can', members: 'Members', member_proof: 'Members join with',
   wait: 'Viewers before the publisher', record: 'Recording', conflict: 'Second publisher', program: 'Program',
   max_viewers: 'Viewer limit', max_publications: 'Publication limit', history: 'Chat history',
-  transcode: 'Transcoding', hls: 'HLS', program_audio: 'Audio from', backup: 'Backup', mix: 'Mix',
+  transcode: 'Transcoding', hls: 'HLS', latency: 'Latency', program_audio: 'Audio from', backup: 'Backup', mix: 'Mix',
   direct: 'Direct calls', waiting_room: 'Waiting room', e2ee: 'End-to-end encryption', rtsp: 'RTSP', title: 'Title', poster: 'Poster', listed: 'Listed',
 };
 

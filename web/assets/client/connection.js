@@ -335,6 +335,7 @@ export class Connection extends EventTarget {
       if (!signal.aborted) {
         await pc.setLocalDescription({ type: 'offer', sdp });
         session.answer = this.#options.answered(session.answer);
+        this.onAnswer(pc, session);
         await pc.setRemoteDescription({ type: 'answer', sdp: session.answer });
       }
     } catch (error) {
@@ -517,6 +518,12 @@ export class Connection extends EventTarget {
       next.up.then(resolve);
     });
   }
+
+  /**
+   * Hook for subclasses, called before the answer of any session is applied.
+   * @param {RTCPeerConnection} _pc @param {import('./session.js').Session} _session
+   */
+  onAnswer(_pc, _session) {}
 
   /**
    * Hook for subclasses, called when a session becomes current.

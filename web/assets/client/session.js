@@ -25,6 +25,10 @@ export class Session {
   anonymous = false;
   /** Whether the room had HLS when the session began. */
   offersHLS = false;
+  /** A viewer's latency: its own choice, or else the room's. */
+  latency = 'auto';
+  /** @type {number | null} the jitter buffer target for that latency; null leaves it to the browser */
+  bufferMs = null;
 
   /**
    * @param {string} url absolute
@@ -178,6 +182,8 @@ export async function openSession(url, offer, { token, signal, encrypting = fals
   }
   session.anonymous = isAnonymous(response);
   session.offersHLS = offersHLS(response);
+  const latency = /^(\w+);buffer=(\d+)/.exec(response.headers.get('Sluice-Latency') ?? '');
+  if (latency) [session.latency, session.bufferMs] = [latency[1], Number(latency[2])];
   try {
     session.answer = await response.text();
   } catch { // the network failed or changed while the body was being read

@@ -4,7 +4,8 @@
  *
  * Query: ?publication=name plays that one, ?stats=1 opens the statistics, ?muted=1 starts muted, ?autoplay=0 starts
  * paused, ?viewers=0 hides the viewer count, ?fit=0 sends no hints of the player's size, ?mode=webrtc or
- * ?mode=hls allows only that protocol, ?region=name asks for a node in that region.
+ * ?mode=hls allows only that protocol, ?region=name asks for a node in that region,
+ * ?latency=auto, lowest or smooth replaces the room's latency.
  * Fragment: #token=… or #invite=… (never in the query: servers log it).
  *
  * Hooks for tests and support. Fields may be added but not removed:
@@ -21,6 +22,7 @@ import { Access } from '../shared/access.js';
 import { Credentials } from '../shared/credentials.js';
 import { served } from '../client/options.js';
 import { Player } from '../client/player.js';
+import { LATENCIES } from '../client/player/latency.js';
 import { PublicationChoice } from './choice.js';
 import { Controls } from './controls.js';
 import { serveParent } from './remote.js';
@@ -45,6 +47,7 @@ let token = '';
 let firstRejection;
 
 const mode = /** @type {const} */ (['webrtc', 'hls']).find((name) => name === query.get('mode'));
+const latency = LATENCIES.find((name) => name === query.get('latency'));
 const publication = mode === 'hls' ? '' : query.get('publication') ?? '';
 /** @returns {Promise<string>} */
 const getToken = async () => {
@@ -55,7 +58,7 @@ const getToken = async () => {
 const hlsjs = find(document, 'meta[name=hlsjs]', HTMLMetaElement);
 Object.assign(served, { hlsjs: hlsjs.content, integrity: hlsjs.dataset.integrity });
 const player = new Player({
-  server: base, room, token: getToken, video, publication, mode, region: query.get('region') ?? '', fit: query.get('fit') !== '0', autoplay: query.get('autoplay') !== '0',
+  server: base, room, token: getToken, video, publication, mode, latency, region: query.get('region') ?? '', fit: query.get('fit') !== '0', autoplay: query.get('autoplay') !== '0',
 });
 const { diagnostics } = player;
 let connected = false;

@@ -77,6 +77,8 @@ export class PlayerStats {
       ['Last change', plainText(layer && causeText(layer))],
       ['Network estimate', bitrateText(layer?.estimate || null)],
       ['Delay behind live', v?.delayMs ? `about ${msText(v.delayMs)}` : '–'],
+      ['Latency setting', plainText(player.webrtc?.latency || null)],
+      ['Receipt to display', msText(player.webrtc?.displayDelay.median())],
       ['Jitter buffer', msText(v?.bufferMs)],
       ['Round trip', msText(flow?.rttMs)],
       ['Packet loss', v ? `${percentText(v.loss)} (${v.lost} total)` : '–'],

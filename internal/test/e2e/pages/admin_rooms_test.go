@@ -102,7 +102,7 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	p.set("#room-mix", "pip")
 	for field, value := range map[string]string{
 		"program-audio": "desk", "backup": "spare", "mix-name": "both", "mix-height": "360", "mix-sources": "slides, camera-2",
-		"name": "stage", "password": "open sesame", "members": "ben\n ann \n\nben", "proof": "name", "conflict": "replace",
+		"name": "stage", "password": "open sesame", "members": "ben\n ann \n\nben", "proof": "name", "conflict": "replace", "latency": "smooth",
 		"program": "camera-2", "max-viewers": "500", "max-publications": "4", "history": "0", "label": "Main stage", "poster": "https://example.org/a.jpg",
 	} {
 		p.set("#room-"+field, value)
@@ -110,7 +110,7 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	p.save()
 	const created = `{"public":true,"locked":true,"wait":true,"record":"auto","guests":["publish"],"protected":true,"members":["ann","ben"],
 		"member_proof":"name","conflict":"replace","program":"camera-2","max_viewers":500,"max_publications":4,"history":-1,"transcode":"auto","hls":true,
-		"rtsp":true,"listed":true,"title":"Main stage","poster":"https://example.org/a.jpg",
+		"rtsp":true,"latency":"smooth","listed":true,"title":"Main stage","poster":"https://example.org/a.jpg",
 		"program_audio":"desk","backup":"spare","mix":{"name":"both","layout":"pip","sources":["slides","camera-2"],"height":360}}`
 	p.checkRoom("stage", created)
 

@@ -7,6 +7,7 @@ import { SOURCE, menuName } from '../layers.js';
 import { checkName, serverURL } from '../options.js';
 import { TokenSource } from '../tokensource.js';
 import { InfoReader } from './info.js';
+import { LATENCIES } from './latency.js';
 import { Monitor } from './monitor.js';
 import { Playback } from './playback.js';
 
@@ -27,19 +28,20 @@ export class Player extends EventTarget {
   #info = { title: '', poster: '', audience: 0 };
 
   /** @param {Public.PlayerOptions} options */
-  constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', fit = true, autoplay = true }) {
+  constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', latency, fit = true, autoplay = true }) {
     super();
     const base = serverURL(server);
     checkName('room', room);
     if (video?.localName !== 'video') throw new TypeError('sluice: "video" must be a video element');
     if (!['auto', 'webrtc', 'hls'].includes(mode)) throw new TypeError(`sluice: "mode" must be auto, webrtc or hls, not "${mode}"`);
+    if (latency && !LATENCIES.includes(latency)) throw new TypeError(`sluice: "latency" must be auto, lowest or smooth, not "${latency}"`);
     checkPublication(publication, mode);
     video.playsInline = true;
     this.#video = video;
     this.#mode = mode;
     this.#paused = !autoplay;
     this.#tokens = new TokenSource(token, (renewed) => this.#playback.refresh(renewed), () => !this.#paused);
-    this.#playback = new Playback({ base, room, publication, mode, region, token: () => this.#tokens.get(), video, fit });
+    this.#playback = new Playback({ base, room, publication, mode, region, latency: latency ?? '', token: () => this.#tokens.get(), video, fit });
     this.#reader = new InfoReader(base, room);
     this.#followPlayback();
     this.#monitor = new Monitor(this.#playback, () => this.#fire('statechange'), this.#closed.signal);
@@ -64,6 +66,10 @@ export class Player extends EventTarget {
 
   get protocol() {
     return this.#playback.hls ? 'hls' : 'webrtc';
+  }
+
+  get displayDelayMs() {
+    return this.#playback.webrtc?.displayDelay.median() ?? null;
   }
 
   get info() {

@@ -67,18 +67,20 @@ export class Playback extends EventTarget {
    * @param {string} options.publication '' for the program, which is all that HLS carries
    * @param {string} options.mode "webrtc" or "hls" allows only that one
    * @param {string} options.region the region to play from by WebRTC; '' leaves that to the gateway
+   * @param {string} options.latency for WebRTC; '' for the room's
    * @param {() => string | Promise<string>} options.token
    * @param {HTMLVideoElement} options.video
    * @param {boolean} options.fit
    */
-  constructor({ base, room, publication, mode, region, token, video, fit }) {
+  constructor({ base, room, publication, mode, region, latency, token, video, fit }) {
     super();
     this.#video = video;
     this.#token = token;
     this.#mode = mode;
     this.#publication = publication;
     this.#indexURL = indexURL(base, room);
-    this.#whepURL = () => endpoint(base, 'whep', room, this.#publication) + (region && `?${new URLSearchParams({ region })}`);
+    const query = String(new URLSearchParams({ ...(region && { region }), ...(latency && { latency }) }));
+    this.#whepURL = () => endpoint(base, 'whep', room, this.#publication) + (query && `?${query}`);
     this.#webrtc = new Player({ url: this.#whepURL(), token, video, fit });
     this.facts = this.#webrtc.facts;
     this.#hls = new HLSPlayer({ base, room, token, video, fit, facts: this.facts });

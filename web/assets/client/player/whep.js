@@ -3,6 +3,7 @@
  * @module
  */
 import { Connection } from '../connection.js';
+import { DisplayDelay, setBufferTarget } from './latency.js';
 import { LayerChoice } from './layerchoice.js';
 import { Reporter, readVideo } from './reports.js';
 import { withStereo } from '../sdp.js';
@@ -29,6 +30,9 @@ export class Player extends Connection {
   #covered = false; // the takeover cover is showing the video
   /** @type {Reporter | null} that of the latest session */
   reporter = null;
+  /** That of the latest session. */
+  latency = '';
+  displayDelay = new DisplayDelay();
   /** Reports whether the publisher's picture may stand still, such as while its camera is off. */
   isStill = () => false;
 
@@ -112,8 +116,14 @@ export class Player extends Connection {
     this.#callbackPending = false;
   }
 
+  /** @param {RTCPeerConnection} pc @param {import('../session.js').Session} session */
+  onAnswer(pc, { bufferMs }) {
+    if (bufferMs !== null) setBufferTarget(pc, bufferMs);
+  }
+
   /** @param {import('../session.js').Session} session @param {AbortSignal} signal */
   onSession(session, signal) {
+    this.latency = session.latency;
     this.layers.follow(session, signal);
     if (!this.expectsVideo) this.playAudioIfNoVideo();
     this.#report(session, signal);
@@ -253,8 +263,10 @@ export class Player extends Connection {
   }
 
   /** @param {VideoFrameCallbackMetadata} frame */
-  #record({ rtpTimestamp, presentedFrames }) {
+  #record(frame) {
     if (!this.#counting) return;
+    this.displayDelay.add(frame);
+    const { rtpTimestamp, presentedFrames } = frame;
     const { frames } = this.facts;
     const rtp = rtpTimestamp === undefined ? -1 : (rtpTimestamp - this.#rtpOffset) >>> 0; // modulo 2^32
     if (rtp >= 0 && rtp === frames.at(-1)?.rtp) return; // already recorded from the other element

@@ -1,0 +1,65 @@
+package whep
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/sluicemedia/sluice/egress"
+)
+
+// Latency is a viewer's choice between low delay and smooth playback. A session keeps the
+// one that it began with.
+type Latency string
+
+// The values of Latency, and of the query parameter "latency" of a POST.
+const (
+	LatencyAuto   Latency = "auto"   // the player decides, or the publisher's playout delay does
+	LatencyLowest Latency = "lowest" // each frame is shown as soon as it is decoded
+	LatencySmooth Latency = "smooth" // the player buffers enough for 200 ms of jitter
+)
+
+const (
+	latencyParameter = "latency"
+	// smoothBuffer covers 200 ms of jitter, for a packet and for its retransmission.
+	smoothBuffer = 400 * time.Millisecond
+	// maxSmoothBuffer is libwebrtc's own limit. A lower one would override its lip sync.
+	maxSmoothBuffer = 10 * time.Second
+)
+
+// Valid reports whether l is one of the three values.
+func (l Latency) Valid() bool { return l == LatencyAuto || l == LatencyLowest || l == LatencySmooth }
+
+// latencyOf returns the latency of a new session. The room's setting is for its audience, so
+// it leaves out the sessions of a budget, whose users are talking to each other.
+func (e *Endpoint) latencyOf(room string, q offerQuery) Latency {
+	switch {
+	case q.latency != "":
+		return q.latency
+	case q.budget == "" && e.RoomLatency != nil:
+		return e.RoomLatency(room)
+	}
+	return LatencyAuto
+}
+
+// playoutDelay returns the limits of the player's buffer, or false if l sets none.
+func (l Latency) playoutDelay() (least, most time.Duration, ok bool) {
+	if l == LatencySmooth {
+		return smoothBuffer, maxSmoothBuffer, true
+	}
+	return 0, 0, l == LatencyLowest
+}
+
+// setHeader tells the player its jitter buffer target. Audio has no playout-delay extension.
+func (l Latency) setHeader(h http.Header) {
+	if least, _, ok := l.playoutDelay(); ok {
+		h.Set("Sluice-Latency", fmt.Sprintf("%s;buffer=%d", l, least.Milliseconds()))
+	}
+}
+
+// apply sets the playout delay of a viewer's video stream, which may be nil.
+func (l Latency) apply(video *egress.Stream) {
+	if least, most, ok := l.playoutDelay(); ok && video != nil {
+		video.SetPlayoutDelay(least, most)
+	}
+}
