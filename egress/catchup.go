@@ -205,7 +205,7 @@ func (s *Stream) pace(out *batch, now time.Time) (active bool) {
 	v := s.viewer
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.live() && s.catchup != nil {
+	if v.live() && s.catchup != nil && !s.awaitsKeys(now) {
 		s.catchUp(out, now)
 	}
 	s.inPacer = v.live() && (s.adaptedLink().pad(out, now) || s.catchup != nil)

@@ -14,12 +14,27 @@ const (
 	maxReplayPause = time.Second
 	// maxReplays limits the replays of one session.
 	maxReplays = 2
+	// maxKeyWait limits the time that a viewer gets to install its keys.
+	maxKeyWait = 100 * time.Millisecond
 )
+
+// awaitKeys gives the viewer time to install its keys. Our last DTLS flight reaches it just
+// ahead of the media, and a busy player discards what it cannot decrypt yet. The time that it
+// took to connect shows how busy it is. Viewer.mu must be held.
+func (v *Viewer) awaitKeys(now time.Time) {
+	v.keysExpected = now.Add(min(v.start.Sub(v.created), maxKeyWait))
+}
+
+// awaitsKeys reports whether the backlog must wait; see awaitKeys. Browsers, which negotiate
+// transport-wide feedback, do not wait: they ask for what they missed. Viewer.mu must be held.
+func (s *Stream) awaitsKeys(now time.Time) bool {
+	return s.kind == "video" && s.ids[ExtensionTransportCC] == 0 && now.Before(s.viewer.keysExpected)
+}
 
 // OnLostStart sets the function to call when the viewer requests a keyframe soon
 // after its first video. The caller can then Bind the stream to its backlog again,
 // which sends it under new sequence numbers. The function is called at most twice,
-// from HandleRTCP and without locks, and must not block.
+// from HandleRTCP or Viewer.RequestKeyframe and without locks, and must not block.
 func (s *Stream) OnLostStart(f func()) {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
@@ -27,15 +42,15 @@ func (s *Stream) OnLostStart(f func()) {
 }
 
 // takeReplay reports whether a keyframe request should trigger a replay, and counts it
-// if so. Viewer.mu must be held.
-func (s *Stream) takeReplay(now time.Time) bool {
+// if so. lost means that packets are known to be lost. Viewer.mu must be held.
+func (s *Stream) takeReplay(now time.Time, lost bool) bool {
 	first := s.viewer.stats.FirstVideo
 	switch {
 	case s.lostStart == nil, s.current == nil, first.IsZero(), now.Sub(first) > startPeriod:
 		return false
 	case s.replays >= maxReplays, now.Before(s.nextReplay):
 		return false
-	case s.catchup != nil && s.catchup.sendsKeyframe(): // on a slow link, starting over would only delay it
+	case !lost && s.catchup != nil && s.catchup.sendsKeyframe(): // on a slow link, starting over would only delay it
 		return false
 	}
 	s.replays++

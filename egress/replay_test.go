@@ -75,6 +75,56 @@ func TestNoReplayWhileTheKeyframeIsSent(t *testing.T) {
 	})
 }
 
+func TestKnownLossReplaysEvenDuringTheKeyframe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, v, _ := start(t, gcm, defaultStreams())
+		s, cam, replays := v.Stream("video"), newCamera(4e6, 300), 0
+		s.OnLostStart(func() { replays++ })
+		s.Bind(cam.track, videoFormat, cam.backlog(time.Second/30))
+		time.Sleep(20 * time.Millisecond)
+		if v.RequestKeyframe(); replays != 1 {
+			t.Errorf("got %d replays, want 1", replays)
+		}
+	})
+}
+
+func TestBacklogWaitsForTheViewersKeys(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		connecting, want time.Duration
+		browser, proves  bool
+	}{
+		"as long as connecting took": {connecting: 30 * ms, want: 30 * ms},
+		"within a limit":             {connecting: time.Second, want: maxKeyWait},
+		"not after authentic RTCP":   {connecting: time.Second, proves: true},
+		"not for a browser":          {connecting: time.Second, browser: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				plane, _, client := start(t, gcm, nil)
+				streams, src := defaultStreams(), newTrack(90000)
+				if !tc.browser {
+					streams[1].Extensions = nil
+				}
+				v := plane.NewViewer(ViewerConfig{Streams: streams})
+				time.Sleep(tc.connecting)
+				if err := v.Start(client.keys, viewerAddr); err != nil {
+					t.Fatal(err)
+				}
+				if tc.proves {
+					requestKeyframe(t, v, client, videoSSRC)
+				}
+				connected := time.Now()
+				v.Stream("video").Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
+				time.Sleep(time.Second)
+				if got := v.Stats().FirstVideo.Sub(connected); got != tc.want {
+					t.Errorf("got video after %v, want %v", got, tc.want)
+				}
+			})
+		})
+	}
+}
+
 // A replay advances the timestamps. The next source change must not compensate for
 // that.
 func TestReplayLeavesNoTimestampDebt(t *testing.T) {

@@ -22,6 +22,7 @@ func (v *Viewer) handleRTCP(datagram []byte, now time.Time) error {
 	v.mu.Lock()
 	plain, err := v.decryptRTCP(datagram)
 	if err == nil {
+		v.keysExpected = time.Time{}
 		err = v.processRTCP(plain, &actions, now)
 	}
 	if err != nil && !errors.Is(err, ErrClosed) {
@@ -133,7 +134,7 @@ func (v *Viewer) handleKeyframeRequest(media uint32, actions *rtcpActions, now t
 		if s.current != nil && i < len(actions.keyframeSources) {
 			actions.keyframeSources[i] = s.current.source
 		}
-		if s.takeReplay(now) {
+		if s.takeReplay(now, false) {
 			actions.replay = s.lostStart
 		}
 		return

@@ -40,6 +40,7 @@ type Viewer struct {
 	shard   *shard
 	cname   string
 	streams []*Stream // immutable
+	created time.Time
 
 	mu      sync.Mutex         // guards the fields below and the state of the streams
 	to      *endpoint          // destination of the media
@@ -52,11 +53,13 @@ type Viewer struct {
 	link    *link              // nil without Adapt
 	stats   ViewerStats        // except Lost, which Stats takes from the streams
 	start   time.Time          // time of Start
+
+	keysExpected time.Time // see awaitKeys
 }
 
 // NewViewer returns a viewer that cannot send until Start provides its keys.
 func (p *Plane) NewViewer(cfg ViewerConfig) *Viewer {
-	v := &Viewer{plane: p, shard: p.assignShard(), cname: cfg.CNAME, streams: make([]*Stream, 0, len(cfg.Streams))}
+	v := &Viewer{plane: p, shard: p.assignShard(), cname: cfg.CNAME, created: time.Now(), streams: make([]*Stream, 0, len(cfg.Streams))}
 	for _, c := range cfg.Streams {
 		v.streams = append(v.streams, newStream(v, c))
 	}
@@ -112,6 +115,7 @@ func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
 		}
 		v.start = time.Now()
 		v.repair.start(v.start)
+		v.awaitKeys(v.start)
 		for _, s := range v.streams {
 			switch {
 			case s.catchup != nil:
@@ -150,19 +154,22 @@ func (v *Viewer) MoveTo(w DatagramWriter) {
 	v.to = &endpoint{via: w}
 }
 
-// RequestKeyframe requests a keyframe of the bound video. Call it when the viewer has
-// changed networks and packets in flight were lost.
+// RequestKeyframe requests a keyframe of the bound video. Call it when packets in flight
+// were lost, as when the viewer has changed networks. Soon after the first video, it also
+// reports a lost start; see Stream.OnLostStart.
 func (v *Viewer) RequestKeyframe() {
-	var sources []Source
+	s, now := v.Stream("video"), time.Now()
 	v.mu.Lock()
-	for _, s := range v.streams {
-		if s.kind == "video" && s.current != nil && v.live() {
-			sources = append(sources, s.current.source)
-		}
+	if s == nil || s.current == nil || !v.live() {
+		v.mu.Unlock()
+		return
 	}
+	v.awaitKeys(now)
+	source, lostStart, replay := s.current.source, s.lostStart, s.takeReplay(now, true)
 	v.mu.Unlock()
-	for _, src := range sources {
-		src.RequestKeyframe()
+	source.RequestKeyframe()
+	if replay {
+		lostStart()
 	}
 }
 

@@ -13,17 +13,16 @@ func (s *Subscription) lostStart() {
 	})
 }
 
-// replay sends the keyframe cache to a viewer again, unless the publisher is
-// known to answer the viewer's request with a new keyframe.
+// replay sends the keyframe cache to a viewer again. If the publisher is known to answer
+// the viewer's request with a new keyframe, that happens only when the answer is late.
 func (t *Track) replay(at *slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if fast, _ := t.recv.responsiveness(); fast {
+	v := &t.targets[at.index]
+	if v.backlogDeferred, _ = t.recv.responsiveness(); v.backlogDeferred {
 		return
 	}
 	if backlog := t.cache.share(); backlog != nil {
-		v := &t.targets[at.index]
-		v.backlogDeferred = false
 		v.out.Bind(t, v.format, backlog)
 	}
 }

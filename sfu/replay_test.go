@@ -67,16 +67,33 @@ func TestEarlyKeyframeRequestReplaysTheCache(t *testing.T) {
 	})
 }
 
+func answerRequests(p *publisher) {
+	for i := range uint16(minFastResponses) {
+		p.track.RequestKeyframe()
+		synctest.Wait()
+		p.src.write(datagram(101+i, 4000+3000*uint32(i), vp8Key))
+		time.Sleep(time.Second)
+	}
+}
+
+// Periodic keyframes can look like answers.
+func TestReplayWhenTheAnswerIsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rs := newRooms(t, Config{})
+		answerRequests(live(t, rs, "r", "", ClaimConfig{}))
+		w := realViewer(t, subscribe(t, rs, "r"))
+		time.Sleep(40 * time.Millisecond)
+		w.requestKeyframe()
+		time.Sleep(fastResponseTime)
+		if got := w.packets(); len(got) != 2 || !bytes.Equal(got[1].Payload, vp8Key) {
+			t.Errorf("got %d packets, want the keyframe twice", len(got))
+		}
+	})
+}
+
 func TestNoReplay(t *testing.T) {
 	for name, prepare := range map[string]func(*publisher){
-		"the publisher answers requests": func(p *publisher) {
-			for i := range uint16(minFastResponses) {
-				p.track.RequestKeyframe()
-				synctest.Wait()
-				p.src.write(datagram(101+i, 4000+3000*uint32(i), vp8Key))
-				time.Sleep(time.Second)
-			}
-		},
+		"the publisher answers requests": answerRequests,
 		"the video was muted": func(p *publisher) {
 			p.room.mu.Lock()
 			defer p.room.mu.Unlock()

@@ -74,10 +74,16 @@ func (v *Viewer) handleDTLS(b []byte) {
 	case phaseIdle, phaseClosed:
 		v.group.mux.Drop(mux.DropDTLS)
 	}
-	to := v.pair
+	to, repeats := v.pair, v.repeats
 	v.mu.Unlock()
-	if resend != nil {
-		_, _ = v.group.mux.Send(resend, to) // a failed write is like packet loss
+	if resend == nil {
+		return
+	}
+	_, _ = v.group.mux.Send(resend, to) // a failed write is like packet loss
+	// The viewer has had no keys for the media so far. Replays are few, so later ones are left
+	// to its own requests.
+	if repeats == 1 {
+		v.egress.RequestKeyframe()
 	}
 }
 
