@@ -26,7 +26,7 @@ func (t *Track) TryReceive(b []byte, arrived time.Time) bool {
 	if t.sequence.waiting { // the packet may lead to restart, which rebinds and flushes every viewer
 		return false
 	}
-	if t.numbered || t.cfg.Derived || !t.mu.TryLock() {
+	if t.numbered || t.derived.ended.Load() || !t.mu.TryLock() {
 		return false
 	}
 	outputs := len(t.outs)

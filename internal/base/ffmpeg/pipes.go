@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"strconv"
+
+	"github.com/sluicemedia/sluice/internal/base/rawio"
 )
 
 // InputURL returns the argument that names Process.In[i]. Input 0 is standard input.
@@ -73,7 +75,7 @@ func (s *pipeSet) add(name string, standard, input bool) (io.ReadWriteCloser, er
 	if i := slices.Index(cmd.Args, name); i >= 0 {
 		cmd.Args[i] = "pipe:" + strconv.Itoa(fd)
 	}
-	return ours, nil
+	return rawio.Pipe(ours), nil
 }
 
 func (s *pipeSet) closeChildEnds() {

@@ -19,6 +19,7 @@ const (
 // it does no other work.
 type packetQueue struct {
 	limit int
+	video bool
 	ready chan struct{} // signalled when a frame may be complete; capacity 1
 
 	mu      sync.Mutex       // guards the fields below
@@ -83,7 +84,7 @@ func (q *packetQueue) push(p *egress.Packet) {
 	q.packets = append(q.packets, p)
 	q.size += weight(p)
 	last := q.last
-	if q.last = p; isInsideFrame(p, last) {
+	if q.last = p; q.video && isInsideFrame(p, last) {
 		return
 	}
 	select {
@@ -92,11 +93,11 @@ func (q *packetQueue) push(p *egress.Packet) {
 	}
 }
 
-// isInsideFrame reports whether p continues the frame of last without ending it, while the
-// reader is still polling because of last. Such a packet need not wake the reader.
+// isInsideFrame reports whether p follows last and ends no frame, while the reader is still
+// polling because of last. Such a packet need not wake the reader.
 func isInsideFrame(p, last *egress.Packet) bool {
-	return p != nil && last != nil && !p.Marker && p.Timestamp == last.Timestamp && p.Seq == last.Seq+1 &&
-		p.Arrived.Sub(last.Arrived) < min(audioHold, videoHold)
+	return p != nil && last != nil && !p.Marker && (p.Timestamp == last.Timestamp || last.Marker) && p.Seq == last.Seq+1 &&
+		p.Arrived.Sub(last.Arrived) < videoHold/pollsPerHold
 }
 
 // reset replaces the contents with a discontinuity. q.mu must be held.

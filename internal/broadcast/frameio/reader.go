@@ -75,7 +75,7 @@ func Tap(t *sfu.Track) (*Reader, error) {
 
 func newReader(kind string, codec webrtc.RTPCodecCapability, requestKeyframe func()) (*Reader, error) {
 	r := &Reader{
-		queue:           packetQueue{limit: maxVideoQueue, ready: make(chan struct{}, 1)},
+		queue:           packetQueue{limit: maxVideoQueue, video: kind != "audio", ready: make(chan struct{}, 1)},
 		config:          frames.Config{Codec: codec, Hold: videoHold, TrustMarker: true},
 		requestKeyframe: requestKeyframe,
 		closed:          make(chan struct{}),

@@ -111,7 +111,7 @@ func TestReaderHoldsNoFrameBack(t *testing.T) {
 	})
 }
 
-func TestReaderWakesOnlyAtFrameBoundaries(t *testing.T) {
+func TestReaderWakesOnlyWhenAFrameMayEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startedSender(t)
 		<-s.queue.ready
@@ -121,7 +121,7 @@ func TestReaderWakesOnlyAtFrameBoundaries(t *testing.T) {
 			pause         time.Duration
 			marker, wakes bool
 		}{
-			{"first", 1, 0, false, true},
+			{"first", 1, 0, false, false},
 			{"middle", 1, 0, false, false},
 			{"after a loss", 2, 0, false, true},
 			{"after a pause", 1, videoHold, false, true},

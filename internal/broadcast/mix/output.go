@@ -135,6 +135,7 @@ func (o *output) publish(ctx context.Context) (err error) {
 		if t.track, err = o.claim.AddTrack(t.packets.TrackConfig(), t.packets); err != nil {
 			return err
 		}
+		t.packets.Bypass(t.track)
 	}
 	o.report()
 	return o.claim.Start()

@@ -78,10 +78,12 @@ func (r *rung) derive() error {
 	out := frameio.NewSource(codec, nil) // the SFU passes keyframe requests and the rotation on
 	cfg := out.TrackConfig()
 	cfg.RID, cfg.Derived = r.rid, true
-	if _, err := r.parent.Derive(cfg, out); err != nil {
+	track, err := r.parent.Derive(cfg, out)
+	if err != nil {
 		out.Close()
 		return fmt.Errorf("add the layer %s: %w", r.rid, err)
 	}
+	out.Bypass(track)
 	r.out = out
 	return nil
 }
