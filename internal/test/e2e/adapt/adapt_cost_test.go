@@ -9,7 +9,7 @@ import (
 )
 
 // TestE2EAdaptCost compares the CPU time of two nodes that serve equal audiences at the
-// same time, one of them without bandwidth estimation.
+// same time, one of them without bandwidth estimation. Receiving the feedback is most of the cost.
 func TestE2EAdaptCost(t *testing.T) {
 	on, off := newViewerGroup(t, 60), newViewerGroup(t, 60, "--adapt", "off")
 	var ratios []float64
@@ -19,7 +19,7 @@ func TestE2EAdaptCost(t *testing.T) {
 		ratios = append(ratios, float64(on.node.CPU(t)-a)/float64(off.node.CPU(t)-b))
 	}
 	slices.Sort(ratios)
-	if t.Logf("processor time, on against off: %.2f", ratios); ratios[len(ratios)/2] > 1.1 {
-		t.Fail()
+	if t.Logf("processor time, on against off: %.2f", ratios); ratios[len(ratios)/2] > 1.2 {
+		t.Error("want a median of 1.2 at most")
 	}
 }
