@@ -215,14 +215,18 @@ func TestE2EDirectCallWithABlockedDirection(t *testing.T) {
 	}
 }
 
+// All participants share two cores, and two with sound already take more than one. These have no
+// microphones, so that the gaps are the move's and not the scheduler's.
 func TestE2EDirectCallGrows(t *testing.T) {
+	const silent = "&audio=0"
 	l := startDirectLab(t, `"direct":"auto"`)
-	guests := l.joinBoth()
+	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", directCamera+silent), l.Join(l.browsers[1], "bob", directCamera+silent)}
+	l.AwaitStandby(2)
+	checkAllVideo(t, guests)
 	l.Await("a limit of 3", harness.JoinLimit, func(s harness.DirectState) bool { return s.Limit == 3 })
 
-	// During the move every camera is encoded four times. Cat's, whose gaps are not measured, is
-	// small, so that all three participants fit on two cores.
-	guests = append(guests, l.Join(l.browsers[0], "cat", harness.PeerCamera))
+	// During the move every camera is encoded four times. Cat's, whose gaps are not measured, is small.
+	guests = append(guests, l.Join(l.browsers[0], "cat", harness.PeerCamera+silent))
 	t.Logf("%+v", l.AwaitStandby(3))
 	checkAllVideo(t, guests)
 	guests[0].WaitFor(`document.querySelector('#direct-uplink').textContent.startsWith('2 × ')`, harness.JoinLimit)
@@ -237,7 +241,7 @@ func TestE2EDirectCallGrows(t *testing.T) {
 	defer func() { _ = stream.Body.Close() }()
 	l.AwaitGateway("size", guests...)
 	checkGaps(t, guests, 500*time.Millisecond)
-	checkAllVideo(t, append(guests, l.Join(l.browsers[1], "dan", harness.PeerCamera)))
+	checkAllVideo(t, append(guests, l.Join(l.browsers[1], "dan", harness.PeerCamera+silent)))
 }
 
 func TestE2EDirectCallReturnsAfterAStall(t *testing.T) {

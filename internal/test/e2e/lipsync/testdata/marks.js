@@ -4,6 +4,9 @@
   window.marks = marks;
   const video = document.querySelector('video');
   const pc = window.__probe.connections.at(-1);
+  // The browser draws in software, and its audio must not wait for a core.
+  document.body.style.visibility = 'hidden';
+  video.style.cssText = 'visibility: visible; position: fixed; inset: 0; width: 64px; height: 36px';
 
   const context = new OffscreenCanvas(1, 1).getContext('2d', { willReadFrequently: true });
   let wasBright = true;
