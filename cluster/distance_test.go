@@ -234,6 +234,21 @@ func TestCandidateIsNotMarkedDead(t *testing.T) {
 	})
 }
 
+// A leader on a lossy link can mark the node dead that then succeeds it.
+func TestLeaderThatIsMarkedDeadRejoins(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		leader, others := leaderOf(t, startCluster(t, 3))
+		before := leader.Self().Incarnation
+		if _, err := leader.SetState(t.Context(), Request{}, leader.name, before, Dead); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(deadAfter)
+		if m, _ := others[0].machine.member(leader.name); m.State != Up || m.Incarnation <= before {
+			t.Errorf("got %+v, want it up with an incarnation after %d", m, before)
+		}
+	})
+}
+
 // The grace after an election delays only the detection of a node that fails with the leader.
 func TestFailureDetectionTimes(t *testing.T) {
 	simulate(t, func(t *testing.T) {

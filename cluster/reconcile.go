@@ -34,6 +34,14 @@ func (n *Node) reconcile(ctx context.Context) {
 		}
 		return
 	}
+	// The previous leader may have marked this node dead, which others learn from their heartbeats.
+	if m, _ := n.machine.member(n.name); m.State == Dead && m.Incarnation == n.Self().Incarnation {
+		n.log.Warn("this node was marked dead, rejoining")
+		if err := n.register(ctx); err != nil && ctx.Err() == nil {
+			n.log.Warn("failed to rejoin, will retry", "err", err)
+		}
+		return
+	}
 	members := n.Members()
 	for _, m := range n.heartbeatTracker.timedOut(members, n.name) {
 		n.log.Warn("marking a node dead", "node", m.Node)
