@@ -133,7 +133,8 @@ paths:
 
         If nothing is live, returns 409 with `Retry-After`. So does a room with several live publications and no program; the
         problem's `publications` then names them. A room with `wait` returns 201 instead and starts the media when it becomes
-        available. An overloaded node returns 503 with `Retry-After`.
+        available. An overloaded node returns 503 with `Retry-After`. So does one whose outgoing link has no room for the stream
+        (`--max-egress`), unless another node can take the viewer.
 
         A well-formed offer that cannot be served (no common codec, wrong direction, not bundled) returns 422. With
         `Prefer: whep-counter-offer` or `--whep-counter-offer` it returns 406 and a counter-offer; PATCH the answer to the session

@@ -67,6 +67,9 @@ func (c *Config) Check() error {
 	if c.MaxRooms < 0 || c.MaxPublications < 0 || c.MaxViewers < 0 {
 		errs = append(errs, errors.New("max-rooms, max-publications, max-viewers: must not be negative"))
 	}
+	if _, err := c.maxEgress(); err != nil {
+		errs = append(errs, err)
+	}
 	if c.HLSMaxRooms < 0 {
 		errs = append(errs, errors.New("hls-max-rooms: must not be negative"))
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/internal/room/record"
 	"github.com/sluicemedia/sluice/internal/room/roomlog"
+	"github.com/sluicemedia/sluice/internal/room/uplink"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 	"github.com/sluicemedia/sluice/web"
@@ -72,6 +73,7 @@ type Gateway struct {
 	record        *record.Service
 	composer      *compose.Composer
 	admission     *placement.Admission
+	uplink        *uplink.Link
 	placer        *placement.Placer
 	owner         *placement.Owner
 	drainer       *drain.Drainer

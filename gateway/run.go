@@ -68,7 +68,7 @@ func (g *Gateway) wait(ctx context.Context, failed <-chan error) error {
 func (g *Gateway) startWorkers(ctx context.Context) {
 	ctx, g.stopWorkers = context.WithCancel(ctx)
 	workers := []func(context.Context){
-		g.certs.Run, g.admission.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
+		g.certs.Run, g.admission.Run, g.uplink.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
 		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run,
 		func(context.Context) { g.media.ServeTCP() },
 	}

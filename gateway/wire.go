@@ -146,7 +146,10 @@ func (g *Gateway) openPlacement(context.Context) error {
 		source.Process = func() load.Process { return load.Process{Cores: runtime.GOMAXPROCS(0)} }
 	}
 	g.admission = placement.NewAdmission(source, g.log)
-	g.placer = placement.NewPlacer(g.node, g.rpc, g.edges, g.cfg.Relay, g.log)
+	if err := g.openUplink(); err != nil {
+		return err
+	}
+	g.placer = placement.NewPlacer(g.node, g.rpc, g.edges, g.uplink, g.cfg.Relay, g.log)
 	g.owner = placement.NewOwner(placement.OwnerConfig{
 		Node: g.node, RPC: g.rpc, Placer: g.placer, Edges: g.edges, SFU: g.sfu, Sessions: sessions,
 		RoomLog: g.roomLog, Recordings: g.record.Archive, Log: g.log,
@@ -184,6 +187,7 @@ func (g *Gateway) onSessionEvent(e session.Event) {
 		defer g.drainer.SessionEnded() // after the event is in the room's log
 	case session.Changed:
 	}
+	g.uplink.OnSession(e)
 	g.features.onSession(e)
 	g.roomLog.PublishSessionEvent(e)
 }

@@ -74,7 +74,7 @@ func openHLS(g *Gateway) (feature, error) {
 		service.Apply(c)
 	}
 	return feature{
-		run: service.Run, close: service.Close, apply: apply, collect: handlers.Collect,
+		run: service.Run, close: service.Close, apply: apply, collect: handlers.Collect, sentBytes: handlers.SentBytes,
 		routes: func(*api.Locator) []api.Route { return handlers.Routes() },
 	}, nil
 }

@@ -11,6 +11,9 @@ type Load struct {
 	SharedDrops  uint64        // the part of SendDrops that indicates a full link rather than one slow viewer
 	Backlog      time.Duration // how long most sockets have continuously had unsent data
 	ReceiveDrops uint64        // datagrams dropped because the media socket's receive buffer was full
+
+	Retransmitted uint64 // the part of Packets that was sent again
+	Bytes         uint64 // payload of the other Packets
 }
 
 // Load returns the current load on the media path.
@@ -20,6 +23,7 @@ func (t *Table) Load() Load {
 	return Load{
 		Busy: l.Busy, Delay: l.Delay, Packets: st.Packets + st.Retransmitted, SendDrops: l.Dropped,
 		ReceiveDrops: receiveDrops, SharedDrops: l.SharedDrops + sharedDrops, Backlog: l.Backlog,
+		Retransmitted: st.Retransmitted, Bytes: st.Bytes,
 	}
 }
 

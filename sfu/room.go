@@ -39,6 +39,7 @@ type room struct {
 	levelCounts   [numLevels]int     // subscriptions by allocation level; the levelFull entry is unused
 	budgets       map[string]*budget // by SubscriptionConfig.Budget; created on first use
 	speakers      speakerState
+	programRates  [kinds]int64 // see assumedRate
 }
 
 func newRoom(rs *Rooms, name string) *room {

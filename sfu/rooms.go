@@ -36,6 +36,8 @@ type Rooms struct {
 	serials    atomic.Uint64 // last serial number assigned to a track or to Claim.codecsID
 	changes    [len(LayerCauses)]atomic.Uint64
 
+	allowBacklog atomic.Pointer[func(bits int64) bool] // see LimitBacklogs
+
 	mu      sync.Mutex // guards the fields below
 	closed  bool       // no new rooms, claims and subscriptions
 	stopped bool       // no new goroutines

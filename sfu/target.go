@@ -44,7 +44,7 @@ func (t *Track) attach(out output, f egress.Format, from *Track, waited bool) *s
 		fast, known := t.recv.responsiveness()
 		age := t.cache.age(time.Now())
 		v.backlogDeferred = !waited && (fast && age > staleKeyframeAge || from != nil && from.claim == t.claim && (fast || !known))
-		if !v.backlogDeferred {
+		if !v.backlogDeferred && (from != nil || t.takeBacklog()) {
 			backlog = t.cache.share()
 		}
 		if len(backlog) == 0 || !known && age > probeKeyframeAge {
@@ -83,7 +83,7 @@ func (t *Track) sendDeferredBacklogs() {
 			continue
 		}
 		v.backlogDeferred = false
-		if backlog := t.cache.share(); backlog != nil {
+		if backlog := t.cache.share(); backlog != nil && t.takeBacklog() {
 			v.out.Bind(t, v.format, backlog)
 		}
 	}

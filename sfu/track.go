@@ -97,6 +97,7 @@ type Track struct {
 	muted             atomic.Bool               // changed under the room's lock and the track's
 
 	// Guarded by the room's lock.
+	expected     expectation
 	silent       bool   // the layer is inactive
 	checkedSize  uint64 // size at the last checkLayers
 	rate         uint64 // bitrate at the last checkLayers

@@ -250,7 +250,7 @@ func (p *peer) send(data []byte) {
 			return
 		}
 	}
-	s.count.toPeers.add(len(data))
+	p.traffic().toPeers.add(len(data))
 }
 
 // WriteDatagram relays data from the peer to the client and reports whether it was
@@ -276,7 +276,7 @@ func (p *peer) WriteDatagram(data []byte) bool {
 		s.count.dropped.Add(1)
 		return false
 	}
-	s.count.toClients.add(len(data))
+	p.traffic().toClients.add(len(data))
 	return true
 }
 

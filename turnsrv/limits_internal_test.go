@@ -126,7 +126,7 @@ func TestRelayDoesNotAllocate(t *testing.T) {
 			t.Errorf("%s: %v allocations for a packet", name, n)
 		}
 	}
-	if sent := p.a.server.count.toClients.packets.Load(); media.n != 202 || sent != 202 {
+	if sent := p.a.server.count.local.toClients.packets.Load(); media.n != 202 || sent != 202 {
 		t.Errorf("media got %d packets and the client %d, want 202 each", media.n, sent)
 	}
 }

@@ -34,10 +34,28 @@ func (t *tally) add(n int) {
 	t.bytes.Add(uint64(n))
 }
 
-func (t *tally) get() Tally { return Tally{t.packets.Load(), t.bytes.Load()} }
+func (t *tally) plus(o *tally) Tally {
+	return Tally{t.packets.Load() + o.packets.Load(), t.bytes.Load() + o.bytes.Load()}
+}
+
+// traffic counts what is relayed for one kind of peer.
+type traffic struct{ toPeers, toClients tally }
+
+// traffic returns the counters for the peer's kind.
+func (p *peer) traffic() *traffic {
+	if p.path != nil {
+		return &p.a.server.count.local
+	}
+	return &p.a.server.count.remote
+}
+
+// RemoteBytes returns the payload bytes relayed between clients and other nodes, in both directions.
+func (s *Server) RemoteBytes() uint64 {
+	return s.count.remote.toPeers.plus(&s.count.remote.toClients).Bytes
+}
 
 type counters struct {
-	toPeers, toClients             tally
+	local, remote                  traffic // with the media of this node and of others
 	dropped, allocated, challenged atomic.Uint64
 	refused                        [refusedKinds]atomic.Uint64
 }
@@ -59,7 +77,8 @@ type Stats struct {
 func (s *Server) Stats() Stats {
 	out := Stats{
 		Allocated: s.count.allocated.Load(), Challenged: s.count.challenged.Load(), Dropped: s.count.dropped.Load(),
-		ToPeers: s.count.toPeers.get(), ToClients: s.count.toClients.get(), Refused: map[Refused]uint64{},
+		ToPeers: s.count.local.toPeers.plus(&s.count.remote.toPeers), ToClients: s.count.local.toClients.plus(&s.count.remote.toClients),
+		Refused: map[Refused]uint64{},
 	}
 	for r := range refusedKinds {
 		out.Refused[r] = s.count.refused[r].Load()

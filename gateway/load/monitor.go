@@ -182,6 +182,7 @@ type Status struct {
 	RecvDrops   uint64        // of the media socket
 	ViewerCost  float64       // share of the node that one more viewer takes
 	Room        int           // how many more viewers would be admitted if they arrived gradually
+	LinkFullAt  time.Time     // of the last sign of a full link
 	Closed      [roles]bool
 	Admitted    [roles]uint64
 	Refused     [roles]map[Reason]uint64
@@ -194,7 +195,7 @@ func (m *Monitor) Status() Status {
 	s := Status{
 		CPU: c.cpuLevel(), Children: float64(c.children), Cores: c.last.capacity(),
 		Shards: float64(c.shards.level), Limit: c.overload.ceiling,
-		Delay: c.last.Delay, Sched: c.sched, RecvDrops: c.last.RecvDrops, Room: c.headroom(r),
+		Delay: c.last.Delay, Sched: c.sched, RecvDrops: c.last.RecvDrops, Room: c.headroom(r), LinkFullAt: c.link.fullAt,
 	}
 	if c.started {
 		s.ViewerCost = max(c.cpu.cost(c.last.capacity()), c.shards.cost(float64(c.last.Cores)))

@@ -188,6 +188,7 @@ func (p *Pull) updateTracks(m *mirror, o *publication) {
 		}
 		local.optional = p.isOptional(o, t)
 		local.track.DescribeBFrames(t.BFrames)
+		local.track.AnnounceRate(t.Bitrate, t.FPS)
 		if local.described = local.described || local.optional && t.Kind == "video"; local.described {
 			local.track.Describe(t.layer())
 		}

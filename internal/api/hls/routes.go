@@ -239,6 +239,9 @@ func (h *Handlers) url(w http.ResponseWriter, r *api.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, view)
 }
 
+// SentBytes returns the bytes of playlists and media sent to clients.
+func (h *Handlers) SentBytes() uint64 { return h.sent.Load() }
+
 // Collect is a metrics.Source.
 func (h *Handlers) Collect(out metrics.Sink) {
 	h.Service.Collect(out)

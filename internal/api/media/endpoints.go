@@ -66,6 +66,10 @@ func targetOf(r *api.Request) access.Target {
 	return target
 }
 
+func playbackOf(r *api.Request) sfu.Playback {
+	return whep.PlaybackOf(r.Room(), r.Param("publication"), r.URL.Query())
+}
+
 // probeWHIP responds to GET without content (RFC 9725 section 4.1).
 func probeWHIP(w http.ResponseWriter, _ *api.Request) error {
 	w.Header().Set("Accept-Post", api.SDP)
@@ -170,7 +174,7 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(ht
 	if err := e.Gate.CheckLock(ctx, r.Caller, target.Room); err != nil {
 		return err
 	}
-	return e.Gate.Admit(ctx, r.Caller, target, r.Subnet(), func(labels session.Labels) error {
+	return e.Gate.AdmitPlayback(ctx, r.Caller, target, r.Subnet(), playbackOf(r), func(labels session.Labels) error {
 		defer e.Analytics.Expect(labels, r.Request)()
 		var body bytes.Buffer // for further attempts; the endpoint limits how much it reads
 		offer := new(*r.Request)

@@ -126,6 +126,14 @@ func (t *TURN) SharedDrops() uint64 {
 	return t.socket.SharedDrops()
 }
 
+// RemoteBytes returns the bytes relayed for the sessions of other nodes.
+func (t *TURN) RemoteBytes() uint64 {
+	if t.server == nil {
+		return 0
+	}
+	return t.server.RemoteBytes()
+}
+
 // Close closes the server and its sockets.
 func (t *TURN) Close() error {
 	if t.server == nil {

@@ -13,15 +13,18 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/room/placement"
+	"github.com/sluicemedia/sluice/internal/room/uplink"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Gate applies a room's lock, a caller's limits and the node's load.
+// Gate applies a room's lock, a caller's limits, and the node's load and link.
 type Gate struct {
 	Access       *access.Authority
 	Admission    *placement.Admission
 	Participants *room.Participants
+	Link         *uplink.Link
+	Rooms        *sfu.Rooms
 }
 
 // CheckLock returns an error if the room's lock keeps the caller out.
@@ -39,6 +42,14 @@ func (g *Gate) CheckLock(ctx context.Context, caller access.Principal, room stri
 
 // Admit reserves the caller's quota and the node's capacity while open creates a session with the labels.
 func (g *Gate) Admit(ctx context.Context, caller access.Principal, target access.Target, subnet netip.Addr, open func(session.Labels) error) error {
+	return g.AdmitPlayback(ctx, caller, target, subnet, sfu.Playback{Room: target.Room, Publication: target.Publication}, open)
+}
+
+// AdmitPlayback is Admit for a viewer that may ask for less than the whole publication. For a
+// publisher, playback is ignored.
+func (g *Gate) AdmitPlayback(
+	ctx context.Context, caller access.Principal, target access.Target, subnet netip.Addr, playback sfu.Playback, open func(session.Labels) error,
+) error {
 	labels, releaseQuota, err := g.Access.Sessions.Admit(caller, target, subnet, g.Participants.RemoteHolders(ctx, caller, target))
 	if err != nil {
 		return err
@@ -47,6 +58,12 @@ func (g *Gate) Admit(ctx context.Context, caller access.Principal, target access
 	role := load.Viewer
 	if target.Action == auth.Publish {
 		role = load.Publisher
+	} else {
+		releaseLink, err := g.Link.Reserve(labels, caller.Holder(target.Room, subnet), g.Rooms.ExpectedRate(playback))
+		if err != nil {
+			return err
+		}
+		defer releaseLink()
 	}
 	releaseLoad, err := g.Admission.Admit(role)
 	if err != nil {

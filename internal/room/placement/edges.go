@@ -51,6 +51,8 @@ type edge struct {
 	// for as long as the previous owner has publishers of it.
 	owned   bool
 	adopted time.Time // when this node was told that it is the next owner
+
+	overflowed time.Time // see expectOverflow
 }
 
 func (x *edge) setOwned(owned bool) {

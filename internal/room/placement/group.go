@@ -53,8 +53,13 @@ func (p *Placer) unlessSelf(node string) string {
 // rendezvous returns the node with the highest hash of key and its ID. The result changes only
 // if that node goes or one with a higher hash comes.
 func rendezvous(key string, nodes []cluster.Member) string {
-	return slices.MaxFunc(nodes, func(a, b cluster.Member) int {
+	return slices.MaxFunc(nodes, byHash(key)).Node
+}
+
+// byHash orders nodes by the hash of key and their ID.
+func byHash(key string) func(a, b cluster.Member) int {
+	return func(a, b cluster.Member) int {
 		x, y := sha256.Sum256([]byte(a.Node+" "+key)), sha256.Sum256([]byte(b.Node+" "+key))
 		return bytes.Compare(x[:], y[:])
-	}).Node
+	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/uplink"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -51,16 +52,21 @@ type Placer struct {
 	node      *node.Node
 	rpc       *noderpc.RPC
 	edges     *Edges
+	link      *uplink.Link
+	declined  declines
 	relayMode string
 	log       *slog.Logger
 }
 
-// NewPlacer returns a Placer and registers its RPC handler. relayMode says when this
+// NewPlacer returns a Placer and registers its RPC handlers. relayMode says when this
 // node serves the viewers of another node's room: "always", "never", or by default
 // when that node is nearly full or in another region.
-func NewPlacer(n *node.Node, rpc *noderpc.RPC, edges *Edges, relayMode string, log *slog.Logger) *Placer {
+func NewPlacer(n *node.Node, rpc *noderpc.RPC, edges *Edges, link *uplink.Link, relayMode string, log *slog.Logger) *Placer {
 	noderpc.Handle(rpc, pathPing, func(context.Context, struct{}) error { return nil })
-	return &Placer{node: n, rpc: rpc, edges: edges, relayMode: relayMode, log: log}
+	p := &Placer{node: n, rpc: rpc, edges: edges, link: link, relayMode: relayMode, log: log}
+	noderpc.Handle(rpc, pathOverflow, p.acceptOverflow)
+	noderpc.Handle(rpc, pathReserveRelay, p.reserveRelay)
+	return p
 }
 
 // Offer describes a session that needs a node.
@@ -71,6 +77,9 @@ type Offer struct {
 	Regions     []string // where the client would like to be served, best first; unknown ones are skipped
 	Group       string   // viewers with the same value, if not empty, should be on one node
 	Hops        int      // the number of nodes that have passed it on
+	// Rate returns the bit/s of a viewer, once the room is on this node. If it is nil, the
+	// session is not sent elsewhere for a full link.
+	Rate func() int64
 }
 
 // Place returns the node that should serve an offer now. It may give the room an
@@ -95,14 +104,14 @@ func (p *Placer) Place(ctx context.Context, o Offer) (node string, err error) {
 	case steered != "":
 		return steered, nil
 	case owned && owner.Node == self:
-		return self, nil
+		return p.overflow(ctx, o), nil
 	// Only the owner of a locked room knows who is in it. Another region asks it.
-	case owned && o.Viewer && p.shouldRelay(owner.Node) && p.acceptsRooms() && (!settings.Locked || p.isRemote(owner.Node)):
+	case owned && o.Viewer && p.shouldRelay(o.Room, owner.Node) && p.acceptsRooms() && (!settings.Locked || p.isRemote(owner.Node)):
 		if err := p.pull(ctx, o, owner.Node); err != nil {
 			p.log.Warn("room could not be relayed; sending the viewer to its owner", "room", o.Room, "node", owner.Node, "err", err)
 			return owner.Node, nil
 		}
-		return self, nil
+		return p.overflow(ctx, o), nil
 	case owned:
 		return owner.Node, nil
 	}
@@ -140,18 +149,18 @@ func (p *Placer) isUnexpected(o Offer, owner string, owned bool) bool {
 	if !owned {
 		return o.Viewer && p.node.Region != "" // a distant region learns of a new room later
 	}
-	return owner != p.node.ID && (!o.Viewer || !p.isRemote(owner))
+	return owner != p.node.ID && (!o.Viewer || !p.isRemote(owner) && !p.edges.takesOverflow(o.Room))
 }
 
-// shouldRelay reports whether this node should serve the viewers of the owner's rooms.
-func (p *Placer) shouldRelay(owner string) bool {
+// shouldRelay reports whether this node should serve the viewers of the owner's room.
+func (p *Placer) shouldRelay(room, owner string) bool {
 	switch p.relayMode {
 	case "always":
 		return true
 	case "never":
 		return false
 	default:
-		return p.isRemote(owner) || p.isNearlyFull(owner)
+		return p.isRemote(owner) || p.isNearlyFull(owner) || p.edges.takesOverflow(room)
 	}
 }
 
@@ -164,7 +173,7 @@ func (p *Placer) isNearlyFull(node string) bool {
 // otherwise a less loaded one. The room leaves the region only if no node there can take it.
 func (p *Placer) leastLoaded() string {
 	own := p.node.Load()
-	available := p.acceptsRooms() && !own.Full
+	available := p.acceptsRooms() && !own.Full && !p.link.IsNearlyFull(0)
 	if available && own.CPU < busyLoad {
 		return p.node.ID
 	}

@@ -1,0 +1,51 @@
+package gateway
+
+import (
+	"fmt"
+
+	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
+	"github.com/sluicemedia/sluice/internal/room/uplink"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// maxEgress returns --max-egress in bit/s, or 0 if the capacity is learned.
+func (c *Config) maxEgress() (int64, error) {
+	if c.MaxEgress == "" {
+		return 0, nil
+	}
+	rate, ok := flagvalue.LinkRate(c.MaxEgress)
+	if !ok || rate != 0 && rate < 100_000 {
+		return 0, fmt.Errorf("max-egress: %.40q is not a rate in bits per second from 100kbit to 10000Gbit, such as 900Mbit", c.MaxEgress)
+	}
+	return rate, nil
+}
+
+// openUplink creates the admission by bit rate. It reads the features only once the node runs.
+func (g *Gateway) openUplink() error {
+	limit, err := g.cfg.maxEgress()
+	if err != nil {
+		return err
+	}
+	g.uplink = uplink.New(uplink.Config{
+		Limit: limit, Log: g.log,
+		Rates: func(started map[string]bool) int64 { return g.sfu.ViewerRates(started) + g.remotes.ExpectedRate() },
+		Traffic: func() uplink.Traffic {
+			media := g.media.Sessions.Load()
+			return uplink.Traffic{
+				Packets: media.Packets, Retransmitted: media.Retransmitted, Dropped: media.SendDrops, Payload: media.Bytes,
+				Other:  g.features.sentBytes() + g.relay.Stats().Sent.Bytes + g.turn.RemoteBytes(),
+				FullAt: g.admission.Status().LinkFullAt,
+			}
+		},
+	})
+	g.sfu.LimitBacklogs(g.uplink.AllowBacklog)
+	return nil
+}
+
+// loadStatus returns the state of admission by load and by bit rate together.
+func (g *Gateway) loadStatus() load.Status {
+	s := g.admission.Status()
+	g.uplink.AddTo(&s, g.media.Sessions.Census(session.RoleViewer).Connected)
+	return s
+}

@@ -1,0 +1,242 @@
+package uplink
+
+import (
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/session"
+)
+
+const mbit = 1_000_000
+
+// fakeNode has viewers of 1 Mbit/s.
+type fakeNode struct {
+	*Link
+	mu      sync.Mutex // guards the fields below
+	started []string
+	traffic Traffic
+}
+
+func run(t *testing.T, limit int64, test func(*testing.T, *fakeNode)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		n := &fakeNode{}
+		n.Link = New(Config{
+			Limit: limit, Log: slog.New(slog.DiscardHandler),
+			Traffic: func() Traffic {
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				return n.traffic
+			},
+			Rates: func(started map[string]bool) int64 {
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				for _, id := range n.started {
+					started[id] = true
+				}
+				return int64(len(n.started)) * mbit
+			},
+		})
+		go n.Run(t.Context())
+		time.Sleep(sampleInterval / 2)
+		test(t, n)
+	})
+}
+
+// send offers Mbit/s to a link for some seconds.
+func (n *fakeNode) send(seconds int, offered, capacity uint64) {
+	for range seconds {
+		n.mu.Lock()
+		n.traffic.Packets += 100 * offered
+		n.traffic.Payload += 100 * offered * (1250 - packetOverhead)
+		if offered > capacity {
+			n.traffic.Dropped += 100 * (offered - capacity)
+			n.traffic.FullAt = time.Now()
+		}
+		n.mu.Unlock()
+		time.Sleep(time.Second)
+	}
+}
+
+type viewer struct {
+	node              *fakeNode
+	event             session.Event
+	done              func()
+	connected, closed bool
+}
+
+// offer returns nil if the viewer is refused.
+func (n *fakeNode) offer(host byte) *viewer {
+	v := &viewer{node: n}
+	v.event = session.Event{
+		Type: session.Joined, Session: fmt.Sprintf("%p", v), Labels: session.Labels{Value: v},
+		Connected: func() bool { return v.connected }, Usage: func() session.Usage { return session.Usage{} },
+		Close: func(session.Cause) {
+			v.closed = true
+			n.OnSession(session.Event{Type: session.Left, Labels: v.event.Labels})
+		},
+	}
+	var err error
+	if v.done, err = n.Reserve(v.event.Labels, fairshare.Holder{Subnet: netip.AddrFrom4([4]byte{192, 0, 2, host})}, mbit); err != nil {
+		return nil
+	}
+	return v
+}
+
+func (v *viewer) answer() *viewer {
+	v.node.OnSession(v.event)
+	v.done()
+	return v
+}
+
+// wantRoom checks how many of 100 concurrent offers are admitted, and lets them fail.
+func (n *fakeNode) wantRoom(t *testing.T, want int64) {
+	t.Helper()
+	var got atomic.Int64
+	fail := make(chan struct{})
+	for range 100 {
+		go func() {
+			if v := n.offer(1); v != nil {
+				got.Add(1)
+				<-fail
+				v.done()
+			}
+		}()
+	}
+	synctest.Wait()
+	close(fail)
+	synctest.Wait()
+	if got.Load() != want {
+		t.Errorf("got %d offers admitted, want %d", got.Load(), want)
+	}
+}
+
+func TestViewerCountsOnceInEveryState(t *testing.T) {
+	run(t, 5*mbit, func(t *testing.T, n *fakeNode) {
+		n.wantRoom(t, 5)
+		v := n.offer(1)
+		n.wantRoom(t, 4)
+		v.answer()
+		n.wantRoom(t, 4)
+		v.connected = true
+		time.Sleep(time.Minute)
+		n.wantRoom(t, 4)
+		n.mu.Lock()
+		n.started = []string{v.event.Session}
+		n.mu.Unlock()
+		n.wantRoom(t, 4)
+		time.Sleep(maxSumAge)
+		n.wantRoom(t, 4)
+		n.offer(1).answer().event.Close(session.CauseNoICE)
+		n.wantRoom(t, 4)
+	})
+}
+
+func TestUnusedReservationsGiveWay(t *testing.T) {
+	for _, state := range []string{"slow body", "unconnected", "rtsp without play"} {
+		t.Run(state, func(t *testing.T) {
+			run(t, 3*mbit, func(t *testing.T, n *fakeNode) {
+				var held []*viewer
+				for range 3 {
+					v := n.offer(1)
+					if state == "rtsp without play" {
+						v.connected, v.event.Labels.Protocol = true, "rtsp"
+					}
+					if held = append(held, v); state != "slow body" {
+						v.answer()
+					}
+				}
+				for host := range byte(2) {
+					n.offer(2 + host).answer().connected = true
+					n.wantRoom(t, 0)
+				}
+				if n.offer(4) != nil {
+					t.Error("a caller has displaced a recent offer with an equal share")
+				}
+				time.Sleep(staleAfter)
+				n.wantRoom(t, 1)
+				for i, v := range held {
+					if state == "slow body" {
+						v.answer()
+					}
+					if !v.closed {
+						t.Errorf("session %d could still connect", i)
+					}
+				}
+				n.wantRoom(t, 1)
+			})
+		})
+	}
+}
+
+func TestOtherTrafficAndRelays(t *testing.T) {
+	run(t, 5*mbit, func(t *testing.T, n *fakeNode) {
+		for range 2 {
+			if !n.ReserveRelay("r", "n2", 3*mbit) || n.ReserveRelay("r", "n3", 3*mbit) {
+				t.Error("want room for the first node only")
+			}
+		}
+		n.wantRoom(t, 2)
+		for range 20 {
+			n.mu.Lock()
+			n.traffic.Other += 3 * mbit / 8
+			n.mu.Unlock()
+			time.Sleep(time.Second)
+		}
+		n.wantRoom(t, 1)
+		time.Sleep(time.Minute)
+		n.wantRoom(t, 5)
+	})
+}
+
+func TestBacklogsShareTheSpareRate(t *testing.T) {
+	run(t, 4*mbit, func(t *testing.T, n *fakeNode) {
+		for range 2 {
+			if !n.AllowBacklog(2*mbit) || n.AllowBacklog(mbit) {
+				t.Error("want room for the first backlog only")
+			}
+			time.Sleep(time.Second)
+		}
+		for range 3 {
+			n.offer(1)
+		}
+		if n.AllowBacklog(mbit) {
+			t.Error("a backlog has taken the rate of admitted viewers")
+		}
+	})
+}
+
+func TestLearnedCapacity(t *testing.T) {
+	run(t, 0, func(t *testing.T, n *fakeNode) {
+		for range 5 { // bursts teach nothing
+			n.send(minReadings-1, 30, 20)
+			n.send(1, 5, 20)
+		}
+		n.wantRoom(t, 100)
+		n.send(10, 30, 20)
+		n.send(1, 3, 2) // the viewers leave
+		n.send(60, 20, 20)
+		n.wantRoom(t, 18)
+		time.Sleep(doublingTime - time.Minute)
+		n.wantRoom(t, 37)
+		time.Sleep(forgetAfter - doublingTime + time.Second)
+		if limit, _ := n.rates(); limit != 0 {
+			t.Errorf("got the limit %d, want it forgotten", limit)
+		}
+		n.send(10, 30, 10)
+		n.wantRoom(t, 9)
+		n.send(minReadings, 30, 1000)
+		n.wantRoom(t, 100)
+	})
+	run(t, 50*mbit, func(t *testing.T, n *fakeNode) {
+		n.send(10, 30, 20)
+		n.wantRoom(t, 50)
+	})
+}
