@@ -39,6 +39,7 @@ type BrowserOptions struct {
 	// of its public key.
 	Certificates []string
 	UserAgent    string // "" is the browser's own
+	FieldTrials  string // the value of --force-fieldtrials
 }
 
 // StartBrowser starts a browser that is closed when the test ends. One browser can open
@@ -66,6 +67,9 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 	}
 	if o.UserAgent != "" {
 		options = append(options, chromedp.Flag("user-agent", o.UserAgent))
+	}
+	if o.FieldTrials != "" {
+		options = append(options, chromedp.Flag("force-fieldtrials", o.FieldTrials))
 	}
 	if len(o.Trusted) > 0 {
 		options = append(options, chromedp.Flag("unsafely-treat-insecure-origin-as-secure", strings.Join(o.Trusted, ",")))

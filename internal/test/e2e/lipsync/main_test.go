@@ -4,7 +4,6 @@
 package lipsync_test
 
 import (
-	_ "embed"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -29,9 +28,6 @@ const (
 	// settleTime lets Chromium align the tracks, which it does in small steps once a second.
 	settleTime = time.Minute
 )
-
-//go:embed testdata/marks.js
-var marksScript string
 
 // studio has a node, a browser, and a file of H264 and AAC with a flash and a beep in each second.
 type studio struct {
@@ -64,31 +60,14 @@ func (s studio) play(t *testing.T, name, protocol, options string) *gatewaytest.
 	page := s.browser.Open(s.node.URL+"/play/"+name, gatewaytest.PageOptions{Light: true})
 	page.Resize(200, 300) // less to draw
 	page.Wait("video and sound", harness.JoinLimit, func(r gatewaytest.Report) bool { return r.Presented > 0 && r.In("audio").TotalAudioEnergy > 0 })
-	page.Eval(marksScript, nil)
+	harness.WatchMarks(page)
 	return page
-}
-
-// marks returns when a page played its "flashes" or "beeps", as times since from.
-func marks(page *gatewaytest.Page, kind string, from time.Time) (times []time.Duration) {
-	var all []float64
-	page.Eval("marks."+kind, &all)
-	for _, ms := range all {
-		if at := time.UnixMilli(int64(ms)).Sub(from); at >= 0 {
-			times = append(times, at)
-		}
-	}
-	return times
 }
 
 // wantSync checks each window of a period. An offset is positive if the sound is late.
 func wantSync(t *testing.T, name string, page *gatewaytest.Page, from time.Time, length time.Duration) {
 	t.Helper()
-	beeps, windows := marks(page, "beeps", from), make([][]time.Duration, length/window)
-	for _, flash := range marks(page, "flashes", from) {
-		if i, _ := slices.BinarySearch(beeps, flash-time.Second/2); flash < length && i < len(beeps) && beeps[i] < flash+time.Second/2 {
-			windows[flash/window] = append(windows[flash/window], beeps[i]-flash)
-		}
-	}
+	windows := harness.MarkOffsets(page, from, length, window)
 	var medians []time.Duration
 	for i, offsets := range windows {
 		if len(offsets) > 0 {

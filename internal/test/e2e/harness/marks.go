@@ -1,0 +1,41 @@
+//go:build e2e && linux
+
+package harness
+
+import (
+	_ "embed" // the script
+	"slices"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+)
+
+//go:embed testdata/marks.js
+var marksScript string
+
+// WatchMarks starts to record the marks of a playing stream: once a second, a flash of the top
+// left pixel and a beep.
+func WatchMarks(page *gatewaytest.Page) { page.Eval(marksScript, nil) }
+
+// MarkOffsets returns how long after its flash each beep was played, for each window of a period.
+func MarkOffsets(page *gatewaytest.Page, from time.Time, length, window time.Duration) [][]time.Duration {
+	beeps, windows := marks(page, "beeps", from), make([][]time.Duration, length/window)
+	for _, flash := range marks(page, "flashes", from) {
+		if i, _ := slices.BinarySearch(beeps, flash-time.Second/2); flash < length && i < len(beeps) && beeps[i] < flash+time.Second/2 {
+			windows[flash/window] = append(windows[flash/window], beeps[i]-flash)
+		}
+	}
+	return windows
+}
+
+// marks returns when a page played its "flashes" or "beeps", as times since from.
+func marks(page *gatewaytest.Page, kind string, from time.Time) (times []time.Duration) {
+	var all []float64
+	page.Eval("marks."+kind, &all)
+	for _, ms := range all {
+		if at := time.UnixMilli(int64(ms)).Sub(from); at >= 0 {
+			times = append(times, at)
+		}
+	}
+	return times
+}
