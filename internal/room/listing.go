@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"slices"
@@ -42,21 +43,31 @@ type Directory struct {
 	Rooms    *Service
 	IsPublic func(cluster.Room) bool
 
-	cached atomic.Pointer[[]Listing] // nil until the first load ends
+	cached atomic.Pointer[[]Listing] // sorted by name; nil until the first load ends
 
 	mu      chanlock.Mutex // guards expires; held while other nodes are asked
 	expires time.Time
 }
 
-// Listed returns the rooms in no order, as they were up to listingLife ago. While one
-// caller refreshes the list, the others get the previous one, which may be of any age.
-func (d *Directory) Listed(ctx context.Context) []Listing {
+// Listed returns the first n rooms whose names sort after the given one, as they were up to
+// listingLife ago. While one caller refreshes the list, the others get the previous one,
+// which may be of any age. A room that has become private is left out at once.
+func (d *Directory) Listed(ctx context.Context, after string, n int) (page []Listing) {
 	d.refresh(ctx)
-	return slices.DeleteFunc(append([]Listing{}, *d.cached.Load()...), func(l Listing) bool {
-		r, _ := d.Rooms.node.Registry.Room(l.Name) // it may have become private since
-		return !r.Listed || !d.IsPublic(r)
-	})
+	list := *d.cached.Load()
+	i, found := slices.BinarySearchFunc(list, Listing{Name: after}, compareListings)
+	if found {
+		i++
+	}
+	for ; i < len(list) && len(page) < n; i++ {
+		if r, _ := d.Rooms.node.Registry.Room(list[i].Name); r.Listed && d.IsPublic(r) {
+			page = append(page, list[i])
+		}
+	}
+	return page
 }
+
+func compareListings(a, b Listing) int { return cmp.Compare(a.Name, b.Name) }
 
 // refresh replaces an expired list. It waits for another caller only if there is no list yet.
 func (d *Directory) refresh(ctx context.Context) {
@@ -79,8 +90,11 @@ func (d *Directory) load(ctx context.Context) (list []Listing) {
 	}
 	infos, _ := d.Rooms.list(ctx, noderpc.Span{}, url.Values{"listed": {"true"}}, func(name string) bool { return names[name] }) // an unreachable room is off air
 	for _, info := range infos {
-		list = append(list, ListingOf(d.Rooms.SettingsOf(info), info))
+		if r := d.Rooms.SettingsOf(info); d.IsPublic(r) {
+			list = append(list, ListingOf(r, info))
+		}
 	}
+	slices.SortFunc(list, compareListings)
 	return list
 }
 

@@ -27,7 +27,12 @@ func (h *Streams) Routes() []api.Route {
 }
 
 func (h *Streams) list(w http.ResponseWriter, r *api.Request) error {
-	return httpx.WritePage(w, r.Request, h.Directory.Listed(r.Context()), func(l room.Listing) string { return l.Name })
+	limit, after, err := httpx.ParsePage(r.Request)
+	if err != nil {
+		return err
+	}
+	rooms := h.Directory.Listed(r.Context(), after, limit+1) // one more shows whether a page follows
+	return httpx.WritePage(w, r.Request, rooms, func(l room.Listing) string { return l.Name })
 }
 
 // get describes a room that does not exist as off air, because a player may wait for it.
