@@ -16,9 +16,9 @@ const MAX_MIX_SOURCES = 9;
 /** @type {Record<string, string>} */
 const STATES = { idle: 'idle until someone needs it', starting: 'starting', running: 'running', unavailable: 'unavailable' };
 
-/** @param {HTMLElement} button @param {boolean} pressed @param {string} text */
-function drawToggle(button, pressed, text) {
-  button.setAttribute('aria-pressed', String(pressed));
+/** @param {HTMLElement} button @param {boolean} on @param {string} text */
+function drawToggle(button, on, text) {
+  button.dataset.on = String(on); // no aria-pressed: the label changes
   setText(button, text);
 }
 
@@ -182,8 +182,8 @@ export class InputManager {
     drawToggle(inMix, place > 0, place > 0 ? `In mix (${place})` : 'Add to mix');
     show(inMix, Boolean(room.mix) && room.mix?.name !== p.name);
     inMix.disabled = sources.length === (place > 0 ? 1 : MAX_MIX_SOURCES); // an empty list would mean all
-    drawToggle(find(tile, '.audio'), Boolean(p.muted?.audio), p.muted?.audio ? 'Sound muted' : 'Mute sound');
-    drawToggle(find(tile, '.video'), Boolean(p.muted?.video), p.muted?.video ? 'Picture muted' : 'Mute picture');
+    drawToggle(find(tile, '.audio'), Boolean(p.muted?.audio), p.muted?.audio ? 'Unmute sound' : 'Mute sound');
+    drawToggle(find(tile, '.video'), Boolean(p.muted?.video), p.muted?.video ? 'Unmute picture' : 'Mute picture');
     const [video] = (p.tracks ?? []).flatMap((t) => (t.layers ?? []).filter((l) => l.width).map((l) => `${t.codec} ${l.width}×${l.height}`));
     setText(find(tile, '.format'), video ?? 'No video');
   }

@@ -6,6 +6,7 @@
 import { nodeBase, playerCode } from './links.js';
 import { remoteState } from './roomitems.js';
 import { showText, timeText } from './widgets.js';
+import { spareKey } from '../shared/credentials.js';
 import { embedCode, pageLink } from '../shared/links.js';
 import { $, $select, cloneTemplate, copyOnClick, find, setText, show } from '../shared/ui.js';
 import { drawPill } from '../shared/widgets.js';
@@ -73,6 +74,7 @@ export class ReadyDialog {
     $('ready-protocol').addEventListener('change', () => { if (this.#setup) this.#drawEncoder(this.#setup); });
     this.#dialog.addEventListener('close', () => {
       if (this.#dialog.open) return; // the event is late, and the dialog shows the next setup
+      if (this.#setup) spareKey(this.#setup.room.name).value = '';
       this.#setup = null;
       for (const row of this.#dialog.querySelectorAll('[data-copy]')) row.remove();
       $('ready-publish').removeAttribute('href');
@@ -91,7 +93,8 @@ export class ReadyDialog {
     show($('ready-publish'), Boolean(key));
     if (key) {
       $select('ready-protocol').replaceChildren(...protocolsOf(this.#base, setup).map(({ name }) => new Option(name)));
-      $('ready-publish', HTMLAnchorElement).href = `${pageLink(this.#page.base, 'publish', room.name)}#token=${key}`;
+      $('ready-publish', HTMLAnchorElement).href = pageLink(this.#page.base, 'publish', room.name);
+      spareKey(room.name).value = key; // the new tab inherits the storage
       this.#drawEncoder(setup);
     }
     setText($('ready-open'), task === 'meeting' ? 'Join as host' : 'Watch');

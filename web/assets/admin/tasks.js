@@ -25,13 +25,21 @@ const accessField = () => /** @type {RadioNodeList} */ (form().elements.namedIte
 /** Suggests a room name. It is empty for a title without Latin letters or digits. @param {string} title */
 const nameFor = (title) => title.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase().replace(/[^a-z0-9]+/g, '-').slice(0, 64).replace(/^-|-$/g, '');
 
-/** TaskDialog creates a room together with its stream key, source or invites. */
+/** Reports whether a failed request may have taken effect. @param {unknown} error */
+const isUncertain = (error) => asProblem(error).status === 0 || asProblem(error).status >= 500;
+
+const CANCELED = new Problem({ status: 400, detail: 'The setup was canceled.' });
+
+/** TaskDialog creates a room together with its stream key, source or invites. Closing it meanwhile removes the room. */
 export class TaskDialog {
   #page;
   #dialog = $('task-dialog', HTMLDialogElement);
   /** @type {Task} */
   #task = 'broadcast';
   #nameChosen = false;
+  #openCount = 0;
+  /** @type {Map<string, string>} the Idempotency-Key of each request for a room whose outcome is unknown, by body */
+  #keys = new Map();
 
   /** @param {import('./admin.js').Page} page @param {(setup: Setup) => void} onReady */
   constructor(page, onReady) {
@@ -47,6 +55,7 @@ export class TaskDialog {
         this.#dialog.close();
         onReady(setup);
       } catch (error) {
+        if (error === CANCELED) return;
         if (asProblem(error).problem !== 'room-exists') throw error;
         showFormProblem(form(), 'A room of this name already exists. Choose another name.', 'name');
       }
@@ -70,6 +79,8 @@ export class TaskDialog {
   /** @param {Task} task */
   #open(task) {
     this.#task = task;
+    this.#openCount++;
+    this.#keys.clear();
     this.#nameChosen = false;
     form().reset();
     showFormProblem(form(), '');
@@ -84,14 +95,30 @@ export class TaskDialog {
     this.#dialog.showModal();
   }
 
+  /** Repeats the request once if its response is lost. So does the user's next attempt. @param {API.RoomChange} settings */
+  async #createRoom(settings) {
+    const body = JSON.stringify(settings);
+    const key = this.#keys.get(body) ?? crypto.getRandomValues(new Uint32Array(4)).join('-'); // randomUUID needs HTTPS
+    this.#keys.delete(body);
+    const send = () => this.#page.api.create(settings, key);
+    try {
+      return await send().catch((error) => (isUncertain(error) ? send() : Promise.reject(error)));
+    } catch (error) {
+      if (isUncertain(error)) this.#keys.set(body, key);
+      throw error;
+    }
+  }
+
   /** @param {Task} task @param {FormData} input @returns {Promise<Setup>} */
   async #create(task, input) {
     const { api } = this.#page;
+    const openCount = this.#openCount;
+    const throwIfCanceled = () => { if (!this.#dialog.open || openCount !== this.#openCount) throw CANCELED; };
     /** @param {string} field */
     const text = (field) => String(input.get(field) ?? '').trim();
     // An open node offers no private choice, so its cameras must not stay public once it is secured.
     const access = this.#secured || text('access') === 'listed' ? text('access') : TASKS[task].access;
-    const room = await api.create({
+    const room = await this.#createRoom({
       ...TASKS[task].preset,
       name: text('name') || null,
       title: text('title'),
@@ -104,14 +131,17 @@ export class TaskDialog {
     /** @type {Setup} */
     const setup = { task, room };
     try {
+      throwIfCanceled();
       if (this.#secured && (task === 'meeting' || access === 'private') && room.public) {
         throw new Problem({ status: 0, detail: 'Anyone could watch, because this name matches the node’s --public-rooms. Choose another name.' });
       }
       if (task === 'broadcast') setup.key = (await api.createStreamKey(room.name)).secret;
       if (task === 'camera') await api.putSource(room.name, { url: text('url'), on_demand: input.has('on_demand') });
-      if (!this.#secured || room.public) return setup;
-      if (task === 'meeting') setup.speakers = await api.createInvite(room.name, { name: 'Participants' });
-      if (task !== 'meeting' || input.has('webinar')) setup.viewers = await api.createInvite(room.name, { name: 'Viewers', grants: ['subscribe'] });
+      if (this.#secured && !room.public) {
+        if (task === 'meeting') setup.speakers = await api.createInvite(room.name, { name: 'Participants' });
+        if (task !== 'meeting' || input.has('webinar')) setup.viewers = await api.createInvite(room.name, { name: 'Viewers', grants: ['subscribe'] });
+      }
+      throwIfCanceled();
       return setup;
     } catch (error) {
       await api.deleteRoom(room.name).catch((failure) => { // frees the name for the next attempt

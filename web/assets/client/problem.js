@@ -183,9 +183,9 @@ function byStatus({ status, title }, role) {
   }
   if (status === 401) {
     return {
-      title: `A token or a password is needed to ${verb} here.`,
+      title: `An invite, a token or a password is needed to ${verb} here.`,
       detail: 'This room is private, or the token or password is not valid.',
-      next: 'Enter the token or the password that you were given.',
+      next: 'Open your invite link, or enter the token or the password that you were given.',
       askToken: true,
     };
   }

@@ -48,13 +48,13 @@ export class Entry {
     return NAME.test(given) ? given : this.#identity.value || identityFor('');
   }
 
-  /** @returns {Promise<string[] | undefined>} the grants that joining will give, if a token or invite reveals them */
-  async expectedGrants() {
+  /** @returns {Promise<{grants?: string[], token?: string}>} the grants that joining will give and a token with them, as far as known */
+  async expectedAccess() {
     const { api, room, token, credentials } = this.#meeting;
-    if (!credentials.invite) return token ? (await api.me(room))?.grants : undefined;
+    if (!credentials.invite) return token ? { grants: (await api.me(room))?.grants, token } : {};
     // The room sees a participant only once it connects.
     const probe = { identity: this.#chooseIdentity(), invite: credentials.invite, previous: this.#previous.value || undefined };
-    return /** @type {{grants?: string[]}} */ (await api.send('POST', `v1/rooms/${encodeURIComponent(room)}/join`, probe)).grants;
+    return api.send('POST', `v1/rooms/${encodeURIComponent(room)}/join`, probe);
   }
 
   async join() {

@@ -59,7 +59,8 @@ showDirect(meeting);
 async function openLobby() {
   setPhase('lobby');
   try {
-    const grants = await entry.expectedGrants() ?? [];
+    const { grants = [], token } = await entry.expectedAccess();
+    if (token && grants.includes('subscribe')) meeting.loadTitle(token); // the gateway limits failed requests
     if (document.body.dataset.phase !== 'lobby') return false;
     await setViewOnly(grants.includes('subscribe') && !grants.includes('publish'));
     return true;
@@ -90,6 +91,7 @@ function startCall(call) {
   setPhase('call');
   setStatus('Connecting', 'quiet');
   meeting.start(call);
+  if (call.grants.includes('subscribe')) meeting.loadTitle(internals()?.token ?? '');
   /** @type {readonly string[]} */
   let grants = [];
   const applyGrants = () => {

@@ -5,8 +5,9 @@
 /** @import { Notice, Room, RoomEventMap } from '../../types/sluice.js' */
 import { AdminAPI } from '../shared/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
+import { InfoReader } from '../client/player/info.js';
 import { Media } from './media.js';
-import { parseLocation } from '../shared/ui.js';
+import { $, parseLocation, setText, setTitle } from '../shared/ui.js';
 
 /** @typedef {Notice & {problem?: string}} Ending why a call has ended, with the name of the room's error */
 
@@ -46,7 +47,17 @@ export class Meeting extends EventTarget {
 
   /** The user's own token, or '' for a guest. */
   get token() {
-    return this.credentials.invite ? '' : this.credentials.token || this.credentials.adminToken;
+    return this.credentials.userToken;
+  }
+
+  /** Shows the room's title in place of its name, if it has one. @param {string} token may subscribe */
+  async loadTitle(token) {
+    const info = this.dialing ? null : await new InfoReader(this.base, this.room).read(token);
+    if (!info?.title) return;
+    this.title = info.title;
+    setText($('room'), this.title);
+    setTitle(`Meet ${this.title}`);
+    this.draw();
   }
 
   /** Returns a positive integer from the query. @param {string} name @param {number} fallback */

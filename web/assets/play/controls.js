@@ -55,7 +55,6 @@ export class Controls {
     const isSilent = () => video.muted || video.volume === 0;
     const draw = () => {
       $('mute').setAttribute('aria-pressed', String(isSilent()));
-      $('mute').setAttribute('aria-label', isSilent() ? 'Sound on' : 'Mute');
       $input('volume').value = String(video.muted ? 0 : video.volume);
       if (!isSilent()) show($('sound'), false);
     };
@@ -98,11 +97,7 @@ function addScreenModes(video) {
   });
   show($('full'), Boolean(document.fullscreenEnabled || video.webkitEnterFullscreen));
   show($('pip'), Boolean(document.pictureInPictureEnabled));
-  document.addEventListener('fullscreenchange', () => {
-    const on = Boolean(document.fullscreenElement);
-    $('full').setAttribute('aria-pressed', String(on));
-    $('full').setAttribute('aria-label', on ? 'Leave full screen' : 'Full screen');
-  });
+  document.addEventListener('fullscreenchange', () => $('full').setAttribute('aria-pressed', String(Boolean(document.fullscreenElement))));
 }
 
 /** Updates the quality menu's options in place, because the menu may be open. @param {import('../client/player.js').Player} player */

@@ -113,6 +113,13 @@ function onChoice() {
   player.selectPublication(choice.selected);
 }
 
+/** Also gives up the frame's invite, whose next renewal would displace the token. @param {string} value */
+function replaceToken(value) {
+  player.setToken(value); // throws for any other type
+  credentials.forgetInvite();
+  access.useToken(value);
+}
+
 function drawMode() {
   const hls = player.protocol === 'hls';
   if (!hls && document.activeElement === $('low-latency')) $('pause').focus();
@@ -162,4 +169,4 @@ drawMode();
 document.body.classList.toggle('embedded', embedded);
 document.body.classList.toggle('no-viewers', query.get('viewers') === '0');
 if (query.get('stats') === '1') stats.toggle();
-if (embedded) serveParent(player, video);
+if (embedded) serveParent(player, video, replaceToken);

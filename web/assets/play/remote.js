@@ -5,8 +5,11 @@
  */
 /** @import { EmbedCommand, EmbedMessage, Player } from '../../types/sluice.js' */
 
-/** Takes commands from the page around the frame, and reports to it after its first one. @param {Player} player @param {HTMLVideoElement} video */
-export function serveParent(player, video) {
+/**
+ * Takes commands from the page around the frame, and reports to it after its first one.
+ * @param {Player} player @param {HTMLVideoElement} video @param {(token: string) => void} setToken
+ */
+export function serveParent(player, video, setToken) {
   let subscribed = false;
   // A frame's parent never changes, and may have an opaque origin.
   const post = (/** @type {EmbedMessage} */ message) => { if (subscribed) parent.postMessage(message, '*'); };
@@ -20,7 +23,7 @@ export function serveParent(player, video) {
     if (source !== parent || source === window || typeof data?.sluice !== 'string') return;
     subscribed = true;
     try {
-      run(data, player, video);
+      run(data, player, video, setToken);
       report();
     } catch (error) {
       post({ sluice: 'error', command: data.sluice, message: /** @type {Error} */ (error).message });
@@ -28,14 +31,14 @@ export function serveParent(player, video) {
   });
 }
 
-/** @param {EmbedCommand} command @param {Player} player @param {HTMLVideoElement} video */
-function run(command, player, video) {
+/** @param {EmbedCommand} command @param {Player} player @param {HTMLVideoElement} video @param {(token: string) => void} setToken */
+function run(command, player, video, setToken) {
   if (command.sluice === 'play') player.play();
   else if (command.sluice === 'pause') player.pause();
   else if (command.sluice === 'mute') video.muted = true;
   else if (command.sluice === 'unmute') video.muted = false;
   else if (command.sluice === 'volume') video.volume = command.value;
   else if (command.sluice === 'layer') player.selectLayer(command.value);
-  else if (command.sluice === 'token') player.setToken(command.value);
+  else if (command.sluice === 'token') setToken(command.value);
   else if (command.sluice !== 'subscribe') throw new TypeError('sluice: unknown command');
 }

@@ -3,7 +3,7 @@
  *
  * Query: ?codec=h264|vp8|vp9|av1, ?video=camera|screen|none, ?audio=0|1, ?width= and ?height= (pixels), ?fps=,
  * ?bitrate= (kbit/s), ?publication=name, ?simulcast=1, ?auto=1 (goes live immediately). Fragment: #token=… or
- * #invite=….
+ * #invite=…. Without either, the page uses the token of /admin.
  *
  * window.sluice has the same hooks as in play.js; stats() describes the outgoing media.
  * @module
@@ -11,7 +11,7 @@
 import { Access } from '../shared/access.js';
 import { AdminAPI } from '../shared/adminapi.js';
 import { INSECURE, LevelMeter, canCapture, canShareScreen, capture, noticeForCapture } from '../client/publisher/capture.js';
-import { Credentials } from '../shared/credentials.js';
+import { Credentials, spareKey } from '../shared/credentials.js';
 import { InviteDialog, canInvite } from '../shared/invites.js';
 import { demandText, layerName } from '../client/layers.js';
 import { sent } from '../client/stats.js';
@@ -29,7 +29,8 @@ const LEVEL_MS = 66;
 
 const { base, room, query } = parseLocation('publish');
 const credentials = new Credentials(`publish:${room}`);
-const access = new Access(base, room, credentials);
+const fromAdmin = [credentials.adminToken, spareKey(room).value || credentials.adminToken];
+const access = new Access(base, room, credentials, credentials.token || credentials.invite ? [] : fromAdmin);
 const inRoom = new PublisherRoom(base, room);
 let latestToken = '';
 const getToken = async () => {
@@ -37,7 +38,7 @@ const getToken = async () => {
   if (publisher?.state === 'live') inRoom.enter(latestToken); // a renewal
   return latestToken;
 };
-const api = new AdminAPI(base, () => credentials.token);
+const api = new AdminAPI(base, () => credentials.userToken);
 let lastInput = credentials.token; // the token or password that the current token came from
 const level = new LevelMeter();
 const video = $('video', HTMLVideoElement);
@@ -123,9 +124,9 @@ function playLink() {
 
 /** Offers invites if the token may create them. */
 async function drawInvite() {
-  const { token } = credentials;
+  const token = credentials.userToken;
   const me = token ? await api.me(room) : null;
-  if (token === credentials.token) show($('invite'), canInvite(me?.grants ?? []));
+  if (token === credentials.userToken) show($('invite'), canInvite(me?.grants ?? []));
 }
 
 function drawLink() {
@@ -193,7 +194,7 @@ function onState(current) {
     return;
   }
   if (state === 'live') {
-    show($('link-note'), Boolean(credentials.token || credentials.invite)); // a room that anyone may publish to is not private
+    show($('link-note'), Boolean(latestToken || credentials.invite)); // a room that anyone may publish to is not private
     inRoom.enter(latestToken);
     liveSince ||= Date.now();
   } else if (state === 'failed') liveSince = 0;

@@ -46,7 +46,8 @@ export class Access extends EventTarget {
     if (keyInLink() !== null) throw encryptedRoom(); // the user expects encryption, which these pages lack
     if (!this.#invite) return this.#token;
     this.#membership ??= await this.#join();
-    return this.#membership.token;
+    if (!this.#invite) this.#leave(); // a token has replaced it meanwhile
+    return this.#membership?.token ?? this.#token;
   }
 
   async #join() {
@@ -90,11 +91,16 @@ export class Access extends EventTarget {
     const inputNumber = ++this.#inputCount;
     const token = await tokenFor(this.#base, this.#room, input);
     if (inputNumber !== this.#inputCount) return false;
+    this.useToken(token);
+    return true;
+  }
+
+  /** Replaces all credentials with a token. An empty one keeps the invite. @param {string} token */
+  useToken(token) {
     this.#leave();
     this.#credentials.token = token;
     this.#token = this.#credentials.token;
     this.#invite = this.#credentials.invite;
     this.#fallbacks = [];
-    return true;
   }
 }

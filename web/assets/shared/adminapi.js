@@ -88,9 +88,9 @@ export class AdminAPI {
     return this.#list(`${roomPath(room)}/sessions`);
   }
 
-  /** @param {API.RoomChange} room @returns {Promise<API.Room>} */
-  create(room) {
-    return this.send('POST', 'v1/rooms', room);
+  /** @param {API.RoomChange} room @param {string} [key] makes it safe to repeat the request @returns {Promise<API.Room>} */
+  create(room, key) {
+    return this.send('POST', 'v1/rooms', room, { headers: key ? { 'Idempotency-Key': key } : {} });
   }
 
   /**

@@ -44,6 +44,9 @@ export class TabValue {
   }
 }
 
+/** Returns the new stream key that /admin leaves for /publish, because an admin's token may lack the publish grant. @param {string} room */
+export const spareKey = (room) => new TabValue(`sluice.token:key:${room}`);
+
 const fragment = () => new URLSearchParams(location.hash.slice(1));
 const inFragment = () => fragment().has('token') || fragment().has('invite');
 
@@ -113,5 +116,10 @@ export class Credentials {
   /** The token entered on /admin in this tab. */
   get adminToken() {
     return this.#admin.value;
+  }
+
+  /** The user's own token, from this page or else from /admin. It is '' for a guest. */
+  get userToken() {
+    return this.invite ? '' : this.token || this.adminToken;
   }
 }

@@ -106,7 +106,7 @@ func TestE2EPlayerHLSLifecycle(t *testing.T) {
 	data := []string{"--data", t.TempDir()}
 	s := harness.StartHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{Flags: data}, gatewaytest.BrowserOptions{})
 	p := s.Watch("/play/show?mode=hls", gatewaytest.PageOptions{})
-	p.WaitText("#notice", "A token or a password is needed")
+	p.WaitText("#notice", "An invite, a token or a password is needed")
 	p.Fill("#token", "watch-key")
 	p.Click("#token-form button")
 	p.WaitText("#notice", "The stream has not started yet.")

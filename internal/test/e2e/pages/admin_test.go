@@ -36,7 +36,7 @@ func TestE2EAdmin(t *testing.T) {
 	admin.Screenshot("admin-poor-link")
 
 	clickElement(t, admin, `room('studio').querySelector('.publications .audio')`)
-	waitTrue(t, admin, "the audio is muted", `room('studio').querySelector('.publications .audio').getAttribute('aria-pressed') === 'true'`)
+	waitTrue(t, admin, "the audio is muted", `room('studio').querySelector('.publications .audio').matches('[data-on=true]:not([aria-pressed])')`)
 	if p := publicationsOf(t, l.Srv.Client(), l.Node.URL, "studio"); len(p) != 1 || !p[0].Muted.Audio || p[0].Muted.Video {
 		t.Errorf("the publications of studio are %+v, want one with muted audio", p)
 	}

@@ -96,6 +96,11 @@ export class Call extends EventTarget {
     return !own || Boolean(own.claimed) === Boolean(claimed);
   }
 
+  /** The current room token. */
+  get token() {
+    return this.#membership.token;
+  }
+
   /** @param {'publish' | 'subscribe'} grant @returns {boolean} whether the room token has it; a renewal may change that */
   can(grant) {
     return this.#membership.grants.includes(grant);
