@@ -2525,7 +2525,7 @@ components:
         publications: { type: [integer, "null"], description: Read-only. }
         viewers: { type: [integer, "null"], description: Read-only. }
         audience: { type: [integer, "null"], description: Read-only. }
-        urls: { type: [object, "null"], description: Read-only. }
+        urls: { type: [object, "null"], description: "Read-only, with the fields of a room's `urls`." }
     recording:
       type: object
       required: [id, state, room, layers, auto, started, duration_ms, bytes, interrupted, complete, parts, store, nodes]
@@ -2707,6 +2707,7 @@ components:
         audience: { type: integer, minimum: 0, description: "`viewers` plus, while the room is live, a self-reported estimate of the HLS viewers." }
         urls:
           type: object
+          description: The room's endpoints and pages, without credentials.
           additionalProperties: false
           required: [whip, whep, events, play, publish, meet, embed, hls]
           properties:

@@ -4,7 +4,6 @@ package doctest
 
 import (
 	"regexp"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -13,7 +12,8 @@ import (
 
 func TestManualOBS(t *testing.T) {
 	p := openPage(t, "docs/publishing.md", "OBS")
-	key := strings.TrimSuffix(regexp.MustCompile(`\w+ demo publish`).FindString(p.serve("name=OBS").output()), " demo publish")
+	p.node("sluice init\nsluice --config sluice.yaml")
+	key := regexp.MustCompile(`sluicekey_demo_[\w-]+`).FindString(p.run("keys create"))
 	p.offer(201, local+"/whip/demo", key)
 	p.offer(201, local+"/whip/demo/stage", key)
 	p.offer(403, local+"/whip/other", key)
