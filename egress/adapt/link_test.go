@@ -321,26 +321,6 @@ func TestRetransmissionsDoNotFillTheQueue(t *testing.T) {
 	})
 }
 
-// playback is what a viewer got from a link trace.
-type playback struct {
-	gatewaytest.Viewing
-	audio      int64 // packets
-	overloaded bool  // the link's queue dropped 2 % of all packets
-}
-
-func playTrace(t *testing.T, trace []gatewaytest.Stretch, options ...func(*viewer)) (p playback) {
-	t.Helper()
-	simulate(t, simulcast(), func(w *simulation) {
-		v, from := w.addViewer(trace[0].Impairment, options...), time.Now()
-		for _, s := range trace {
-			v.watchOver(s.Impairment, s.Lasts)
-		}
-		counts := v.down.Counts()
-		p = playback{v.player.Seen(from, time.Now()), v.audioPackets.Load(), 50*counts.Overflowed >= counts.In}
-	})
-	return p
-}
-
 // A link that has a standing queue is not probed until the queue has drained.
 func TestFullLinkIsNotProbed(t *testing.T) {
 	var c adapt.Controller

@@ -196,7 +196,8 @@ type viewer struct {
 	decrypter, encrypter *srtp.Context
 	encryptMu            sync.Mutex
 	audioPackets         atomic.Int64
-	sharesLink           bool // down belongs to a participant
+	onAudio              func() // may be nil
+	sharesLink           bool   // down belongs to a participant
 }
 
 func withoutTransportCC(v *viewer) { v.player.TransportID = 0 }
@@ -282,7 +283,9 @@ func (v *viewer) receive(b []byte) {
 	}
 	p := new(rtp.Packet)
 	if must(0, p.Unmarshal(must(v.decrypter.DecryptRTP(b[:0], b, nil)))); p.SSRC == audioSSRC {
-		v.audioPackets.Add(1)
+		if v.audioPackets.Add(1); v.onAudio != nil {
+			v.onAudio()
+		}
 		return
 	}
 	v.send(v.player.Receive(p, time.Now()))
