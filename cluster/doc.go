@@ -11,7 +11,7 @@
 //
 // With a cluster port (multinode.go), nodes discover each other and form one
 // cluster (discovery.go, bootstrap.go). They forward writes to the leader
-// (forward.go) and send it heartbeats (liveness.go). The leader chooses the
+// (forward.go) and send it heartbeats (liveness.go, loads.go). The leader chooses the
 // voters (reconcile.go); the other nodes follow a feed (feed.go, follow.go). A
 // node whose disk hangs leaves raft but keeps its rooms (disk_watchdog.go).
 //

@@ -24,6 +24,7 @@ type heartbeat struct {
 	Region      string `json:",omitempty"`
 	Logged      uint64 // last index in the sender's log
 	Applied     uint64 // last index that the sender has applied
+	Version     uint64 `json:",omitempty"` // of the sender's loadTable; older nodes send none
 }
 
 // heartbeatResponse is the leader's response to a heartbeat.
@@ -32,19 +33,21 @@ type heartbeatResponse struct {
 	Loads   map[string]Load
 	Voters  []string          // node names
 	Regions map[uint64]string `json:",omitempty"` // by incarnation; see regionsOf
+	Version uint64            `json:",omitempty"` // see loadTable
+	Partial bool              `json:",omitempty"` // it has only the loads that changed since the heartbeat's version
 }
 
 // heartbeatRecord holds a node's last heartbeat and its arrival time.
 type heartbeatRecord struct {
 	heartbeat
 	at          time.Time
-	loadsSentAt time.Time // when the node was last sent all loads
+	loadsSentAt time.Time // when the node was last sent loads
 	graceEnd    time.Time // the node does not time out before; zero after its first heartbeat
 }
 
 const (
-	// Up to smallClusterSize nodes, every response carries all loads. In a larger
-	// cluster, each node gets them once per loadReportInterval.
+	// Older nodes need all loads in a response. In a cluster above smallClusterSize,
+	// they get them only once per loadReportInterval.
 	smallClusterSize   = 64
 	loadReportInterval = time.Second
 )
@@ -54,7 +57,7 @@ const (
 type heartbeatTracker struct {
 	mu         sync.Mutex // guards the rest
 	heartbeats map[string]heartbeatRecord
-	current    heartbeatResponse    // the last response received or, on the leader, the one to send
+	current    loadTable            // the last response received or, on the leader, the one to send
 	updatedAt  time.Time            // when current was set
 	deadSince  map[uint64]time.Time // when each incarnation was first seen dead
 }
@@ -93,12 +96,12 @@ func (t *heartbeatTracker) respond(hb heartbeat) heartbeatResponse {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h := t.heartbeats[hb.Node]
-	if len(t.current.Loads) > smallClusterSize && time.Since(h.loadsSentAt) < loadReportInterval {
+	if hb.Version == 0 && len(t.current.Loads) > smallClusterSize && time.Since(h.loadsSentAt) < loadReportInterval {
 		return heartbeatResponse{}
 	}
 	h.loadsSentAt = time.Now()
 	t.heartbeats[hb.Node] = h
-	return t.current
+	return t.current.since(hb.Version)
 }
 
 // reset gives every member newLeaderGrace when this node becomes the leader. The former
@@ -109,6 +112,7 @@ func (t *heartbeatTracker) reset(members []Member, former string, lastResponse t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.heartbeats, t.deadSince = map[string]heartbeatRecord{}, nil
+	t.current.Version = 0 // the former leader may continue its versions
 	now := time.Now()
 	for _, m := range members {
 		at, graceEnd := now, now.Add(newLeaderGrace)
@@ -161,10 +165,26 @@ func (t *heartbeatTracker) latest(node string) (heartbeat, bool) {
 	return h.heartbeat, ok && time.Since(h.at) < deadAfter
 }
 
+// update takes a response of the leader.
 func (t *heartbeatTracker) update(res heartbeatResponse) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.current, t.updatedAt = res, time.Now()
+	t.current.apply(res)
+	t.updatedAt = time.Now()
+}
+
+// publish takes the whole response that this node would send as the leader.
+func (t *heartbeatTracker) publish(res heartbeatResponse) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.current.publish(res)
+	t.updatedAt = time.Now()
+}
+
+func (t *heartbeatTracker) version() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.current.Version
 }
 
 func (t *heartbeatTracker) voters() []string {

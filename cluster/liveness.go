@@ -81,7 +81,7 @@ func (l *liveness) run(ctx context.Context) {
 			former = ""
 		}
 		l.tracker.record(hb)
-		l.tracker.update(l.newHeartbeatResponse())
+		l.tracker.publish(l.newHeartbeatResponse())
 		if reconciling.CompareAndSwap(false, true) {
 			l.running.Go(func() {
 				defer reconciling.Store(false)
@@ -103,6 +103,7 @@ func (l *liveness) probeFormerLeader(ctx context.Context, node string) {
 
 func (l *liveness) newHeartbeat() heartbeat {
 	hb := heartbeat{Node: l.view.name, Region: l.region, Incarnation: l.registry.Self().Incarnation, Logged: l.view.raft.LastIndex(), Applied: l.machine.applied.Load()}
+	hb.Version = l.tracker.version()
 	if l.load != nil {
 		hb.Load = new(l.load())
 	}
@@ -134,7 +135,7 @@ func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former strin
 		l.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
 		return errors.Is(err, errNotLeader)
 	}
-	if res.Voters != nil {
+	if res.Voters != nil || res.Partial {
 		l.tracker.update(res)
 	}
 	if res.Dead && l.mayRejoin(ctx) {

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+	"time"
+)
+
+// transmit returns v as a node that decodes it into a T sees it.
+func transmit[T any](t *testing.T, v any) (received T) {
+	text, err := json.Marshal(v)
+	if err == nil {
+		err = json.Unmarshal(text, &received)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return received
+}
+
+func responseWith(loads map[string]Load) heartbeatResponse {
+	return heartbeatResponse{Loads: maps.Clone(loads), Voters: []string{"0"}, Regions: map[uint64]string{1: "eu"}}
+}
+
+// A node has the leader's table after each response, whatever it missed and whoever leads.
+func TestLoadTableConverges(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	var leaders [2]loadTable
+	var follower loadTable
+	loads := map[string]Load{}
+	for step := range 2000 {
+		for range 6 {
+			loads[fmt.Sprint(random.IntN(12))] = Load{CPU: random.Float64() / 10, Full: random.IntN(20) == 0}
+		}
+		if random.IntN(50) == 0 {
+			delete(loads, "3")
+		}
+		leader := &leaders[step/70%2]
+		leader.publish(responseWith(loads))
+		if random.IntN(5) > 0 {
+			continue
+		}
+		follower.apply(transmit[heartbeatResponse](t, leader.since(follower.Version)))
+		if !reflect.DeepEqual(follower.heartbeatResponse, leader.heartbeatResponse) {
+			t.Fatalf("step %d: got %+v, want %+v", step, follower, leader)
+		}
+		if !maps.EqualFunc(follower.Loads, loads, func(a, b Load) bool { return a.Full == b.Full && math.Abs(a.CPU-b.CPU) < urgentCPUChange }) {
+			t.Fatalf("step %d: got %v, want about %v", step, follower.Loads, loads)
+		}
+	}
+}
+
+func TestMinorLoadChangesTakeTurns(t *testing.T) {
+	const nodes = 100
+	var table loadTable
+	for step := range 100 {
+		loads, before := map[string]Load{}, table.Version
+		for i := range nodes {
+			loads[fmt.Sprint(i)] = Load{Viewers: step}
+		}
+		table.publish(responseWith(loads))
+		if got := len(table.since(before).Loads); step > 0 && got != maxMinorChanges {
+			t.Fatalf("got %d loads in a response, want %d", got, maxMinorChanges)
+		}
+		for node, load := range table.Loads {
+			if age := time.Duration(step-load.Viewers) * heartbeatInterval; age > 7*time.Second {
+				t.Fatalf("node %s: got a load of %v ago, want at most 7s", node, age)
+			}
+		}
+	}
+}
+
+// Released nodes know no versions: they send none, and need and send whole responses.
+func TestLoadsOfOlderNodes(t *testing.T) {
+	type olderResponse struct {
+		Loads  map[string]Load
+		Voters []string
+	}
+	var tracker heartbeatTracker
+	for viewers := range 3 {
+		want := olderResponse{map[string]Load{"0": {Viewers: viewers}, "1": {}}, []string{"0"}}
+		tracker.publish(responseWith(want.Loads))
+		if got := transmit[olderResponse](t, tracker.respond(heartbeat{Node: "1"})); !reflect.DeepEqual(got, want) {
+			t.Errorf("an older node got %+v, want %+v", got, want)
+		}
+	}
+	tracker.update(transmit[heartbeatResponse](t, olderResponse{map[string]Load{"2": {}}, []string{"2"}}))
+	_, hasFormer := tracker.load("0")
+	if _, has := tracker.load("2"); !has || hasFormer || tracker.version() != 0 {
+		t.Errorf("got %+v from an older leader, want only its loads", tracker.current)
+	}
+}
