@@ -32,6 +32,7 @@ type discovery struct {
 	join        []string
 	expect      int
 	warnAfter   time.Duration
+	voters      func() []string // as the leader last named them
 
 	bootstrapState *bootstrapState
 	inJoinList     atomic.Bool // Config.Join includes this node
@@ -44,8 +45,8 @@ const (
 	stragglerWait = 100 * time.Millisecond
 )
 
-// maxGreetedMembers limits the members greeted at once, so that many nodes without a
-// leader do not overload each other.
+// maxGreetedMembers limits the members greeted at once, and likewise the addresses of
+// Config.Join, so that many nodes without a leader do not overload each other.
 const maxGreetedMembers = 8
 
 // discoverCluster blocks until this node belongs to a cluster: an existing one, or one
@@ -195,14 +196,19 @@ func (d *discovery) greeting() greeting {
 	return g
 }
 
-// candidateAddresses returns the addresses to greet: all addresses that Config.Join
-// resolves to, and a random sample of the members. problems describes the host names
-// that did not resolve.
+// candidateAddresses returns the addresses to greet: the voters, and random samples of the
+// other members and of what Config.Join resolves to. A node that knows no members greets all
+// of the latter, as a bootstrap requires. problems describes the host names that did not resolve.
 func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []string) {
-	members := *d.view.machine.members.Load()
-	for _, i := range rand.Perm(len(members)) { //nolint:gosec // not security-sensitive
-		if m := members[i]; m.Voter != d.view.voter && m.Address != "" && len(list) < maxGreetedMembers {
+	members, voters := *d.view.machine.members.Load(), d.voters()
+	var others, joined []string
+	for _, m := range members {
+		switch {
+		case m.Voter == d.view.voter || m.Address == "":
+		case slices.Contains(voters, m.Node): // a node that meets none would follow the leader's feed
 			list = append(list, m.Address)
+		default:
+			others = append(others, m.Address)
 		}
 	}
 	for _, address := range d.join {
@@ -215,11 +221,21 @@ func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []st
 			problems = append(problems, fmt.Sprintf("%s has no address: %v", host, err))
 		}
 		for _, ip := range found {
-			list = append(list, net.JoinHostPort(ip.String(), port))
+			joined = append(joined, net.JoinHostPort(ip.String(), port))
 		}
 	}
+	if len(members) > 0 {
+		joined = sampleAddresses(joined, maxGreetedMembers)
+	}
+	list = slices.Concat(list, sampleAddresses(others, max(0, maxGreetedMembers-len(list))), joined)
 	slices.Sort(list)
 	return slices.Compact(list), problems
+}
+
+// sampleAddresses shuffles list and returns up to limit of its addresses.
+func sampleAddresses(list []string, limit int) []string {
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] }) //nolint:gosec // not security-sensitive
+	return list[:min(len(list), limit)]
 }
 
 func (d *discovery) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
