@@ -57,6 +57,12 @@ func (n *Node) Members() []Member {
 	return n.heartbeatTracker.restoreRegions(slices.Clone(*n.machine.members.Load()))
 }
 
+// Member returns the member with the given name, and reports whether there is one.
+func (n *Node) Member(node string) (Member, bool) {
+	m, ok := n.machine.member(node)
+	return n.heartbeatTracker.restoreRegions([]Member{m})[0], ok
+}
+
 // Self returns this node's member record. Its incarnation is 0 before the node has
 // joined, and changes if the node is marked dead and rejoins.
 func (n *Node) Self() Member {

@@ -34,7 +34,7 @@ type Load struct {
 var ErrUnreachable = errors.New("cluster: node unreachable")
 
 // Load returns the load that a node last reported. It returns false if the node is dead
-// or has not reported recently.
+// or has not reported recently. In a large cluster, small changes arrive some seconds late.
 func (n *Node) Load(node string) (Load, bool) {
 	if node == n.name {
 		if n.load == nil {
@@ -46,6 +46,17 @@ func (n *Node) Load(node string) (Load, bool) {
 		return Load{}, false
 	}
 	return n.heartbeatTracker.load(node)
+}
+
+// MediaAddrs appends to list the media addresses in the loads of the other nodes, in the
+// order of their names.
+func (n *Node) MediaAddrs(list []netip.AddrPort) []netip.AddrPort {
+	for _, m := range *n.machine.members.Load() {
+		if load, known := n.heartbeatTracker.load(m.Node); known && m.Node != n.name && m.State != Dead {
+			list = append(list, load.Media...)
+		}
+	}
+	return list
 }
 
 // Transport returns a RoundTripper that sends requests for http://NODE/path to that

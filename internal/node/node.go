@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -196,13 +195,7 @@ func (n *Node) ClusterAddress() string {
 }
 
 // Member returns the cluster member with the given ID.
-func (n *Node) Member(id string) (m cluster.Member, known bool) {
-	members := n.Registry.Members()
-	if i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Node == id }); i >= 0 {
-		return members[i], true
-	}
-	return m, false
-}
+func (n *Node) Member(id string) (m cluster.Member, known bool) { return n.Registry.Member(id) }
 
 // RegionOf returns the region of a member, or "" if it has none or is unknown.
 func (n *Node) RegionOf(id string) string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,19 +36,17 @@ func (t *TURN) Run(ctx context.Context) {
 	}
 	ticker := time.NewTicker(refreshInterval)
 	defer ticker.Stop()
+	var others, permitted []netip.AddrPort
 	for {
 		if t.node.Started() {
 			if err := t.keys.rotate(ctx, time.Now()); err != nil && ctx.Err() == nil {
 				t.log.Debug("TURN key not rotated yet", "err", err)
 			}
 		}
-		var others []netip.AddrPort
-		for _, m := range t.node.Registry.Members() {
-			if load, known := t.node.Registry.Load(m.Node); known && m.Node != t.node.ID {
-				others = append(others, load.Media...)
-			}
+		if others = t.node.Registry.MediaAddrs(others[:0]); !slices.Equal(others, permitted) {
+			permitted = slices.Clone(others)
+			t.server.SetOthers(permitted)
 		}
-		t.server.SetOthers(others)
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
