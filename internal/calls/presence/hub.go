@@ -52,6 +52,7 @@ type Hub struct {
 
 	mu       sync.Mutex // guards the fields below; it is taken before that of a Stream
 	closed   bool
+	used     bool // an identity has been online on this node
 	streams  int
 	local    streamIndex
 	watchers streamIndex
@@ -112,6 +113,7 @@ func (h *Hub) remove(s *Stream) {
 
 // localChanged records that an identity came to this node or left it. h.mu is held.
 func (h *Hub) localChanged(identity string, delta int) {
+	h.used = true
 	h.count(identity, delta)
 	for _, p := range h.peers {
 		p.mark(identity)

@@ -54,7 +54,9 @@ func (h *Hub) addPeer(node string) *peer {
 	defer h.mu.Unlock()
 	p := &peer{wake: make(chan struct{}, 1), changed: set[string]{}, full: true}
 	h.peers[node] = p
-	signal(p.wake)
+	if h.used { // otherwise the peer's copy is empty too, and no connection is needed
+		signal(p.wake)
+	}
 	return p
 }
 
