@@ -33,9 +33,9 @@ type holdings map[string][]rollup.Origin
 
 func (c *Config) serveOrigins(context.Context, url.Values) (any, error) { return c.Store.Origins() }
 
-// survey returns the holdings of this node and of all others that respond.
-func (c *Config) survey(ctx context.Context) (holdings, error) {
-	held, _ := noderpc.Gather[[]rollup.Origin](ctx, c.RPC, pathOrigins, nil)
+// survey returns the holdings of this node and of those members that respond.
+func (c *Config) survey(ctx context.Context, members []cluster.Member) (holdings, error) {
+	held, _ := noderpc.GatherFrom[[]rollup.Origin](ctx, c.RPC, members, pathOrigins, nil)
 	own, err := c.Store.Origins()
 	if err != nil {
 		return nil, fmt.Errorf("list the origins of the roll-ups: %w", err)

@@ -155,15 +155,39 @@ func (r *Replicator) replicate(ctx context.Context, leaving bool) error {
 	}
 	defer r.turn.release()
 	flushErr := r.cfg.Store.Checkpoint() // the older rows are worth copying even if this fails
-	held, err := r.survey(ctx, leaving)
+	peers := slices.DeleteFunc(r.cfg.Node.Registry.Members(), func(m cluster.Member) bool { return m.Node == r.cfg.Node.ID })
+	// If every round asked every node, all would stay connected to each other.
+	if partners := r.partners(peers); !leaving && len(partners) < len(peers) && r.copyOrigins(ctx, peers, partners, false) == nil {
+		return flushErr
+	}
+	return errors.Join(flushErr, r.copyOrigins(ctx, peers, peers, leaving))
+}
+
+// partners returns the peers that a round needs if none of them fails: the writers and the
+// preferred holders of the origins that this node holds.
+func (r *Replicator) partners(peers []cluster.Member) []cluster.Member {
+	origins, _ := r.cfg.Store.Origins() // the survey reports the error
+	needed := map[string]bool{}
+	for _, o := range origins {
+		needed[o.Node] = true
+		ranked := rank(peers, o.ID)
+		for _, m := range ranked[:min(len(ranked), copies)] {
+			needed[m.Node] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(peers), func(m cluster.Member) bool { return !needed[m.Node] })
+}
+
+// copyOrigins is one attempt of replicate. Unless all peers are asked, it uses only the
+// preferred holders.
+func (r *Replicator) copyOrigins(ctx context.Context, peers, asked []cluster.Member, leaving bool) error {
+	held, err := r.survey(ctx, asked, leaving)
 	if err != nil {
 		return err
 	}
-	self := r.cfg.Node.ID
-	peers := slices.DeleteFunc(r.cfg.Node.Registry.Members(), func(m cluster.Member) bool { return m.Node == self })
-	errs := []error{flushErr}
+	var errs []error
 	// A hand-over may run out of time, so it begins with what exists nowhere else.
-	origins := slices.SortedStableFunc(slices.Values(held[self]), func(a, b rollup.Origin) int {
+	origins := slices.SortedStableFunc(slices.Values(held[r.cfg.Node.ID]), func(a, b rollup.Origin) int {
 		return cmp.Compare(held.urgency(b), held.urgency(a))
 	})
 	for _, o := range origins {
@@ -173,6 +197,8 @@ func (r *Replicator) replicate(ctx context.Context, leaving bool) error {
 		ranked := rank(peers, o.ID)
 		if leaving {
 			held.preferNewest(ranked, o.ID)
+		} else if len(asked) < len(peers) {
+			ranked = ranked[:min(len(ranked), copies)] // a substitute must be the next of all peers
 		}
 		switch isSafe, err := r.spread(ctx, o, ranked, held); {
 		case !leaving:
@@ -218,11 +244,17 @@ func (h holdings) preferNewest(ranked []cluster.Member, id string) {
 // ones come last. Rendezvous hashing keeps the order when other members come and go.
 func rank(peers []cluster.Member, origin string) []cluster.Member {
 	live := slices.DeleteFunc(slices.Clone(peers), func(m cluster.Member) bool { return m.State == cluster.Dead })
+	hashes := make(map[string][sha256.Size]byte, len(live))
+	var key []byte
+	for _, m := range live {
+		key = append(append(append(key[:0], origin...), ' '), m.Node...)
+		hashes[m.Node] = sha256.Sum256(key)
+	}
 	slices.SortFunc(live, func(a, b cluster.Member) int {
 		if a.State != b.State {
 			return cmp.Compare(b.State, a.State) // "up" before "draining"
 		}
-		x, y := sha256.Sum256([]byte(origin+" "+a.Node)), sha256.Sum256([]byte(origin+" "+b.Node))
+		x, y := hashes[a.Node], hashes[b.Node]
 		return bytes.Compare(x[:], y[:])
 	})
 	return live
@@ -230,13 +262,13 @@ func rank(peers []cluster.Member, origin string) []cluster.Member {
 
 // survey asks the nodes what they hold. A node that leaves a cluster without a leader has used
 // up its drain deadline, and must expect that others do not respond.
-func (r *Replicator) survey(ctx context.Context, leaving bool) (holdings, error) {
+func (r *Replicator) survey(ctx context.Context, peers []cluster.Member, leaving bool) (holdings, error) {
 	if leaving && r.cfg.Node.Registry.Status().Leader == "" {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, leaderlessWait)
 		defer cancel()
 	}
-	return r.cfg.survey(ctx)
+	return r.cfg.survey(ctx, peers)
 }
 
 // spread brings an origin up to date on the first peers that accept it. isSafe reports that one of

@@ -112,7 +112,7 @@ func (s *Service) collect(ctx context.Context, p part) (sum *rollup.Partial, unr
 		return nil, nil, err
 	}
 	defer s.running.release()
-	held, err := s.cfg.survey(ctx)
+	held, err := s.cfg.survey(ctx, s.cfg.Node.Registry.Members())
 	if err != nil {
 		return nil, nil, err
 	}

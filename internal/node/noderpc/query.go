@@ -61,10 +61,15 @@ func (c *RPC) Query(ctx context.Context, node, path string, query url.Values, re
 // Gather sends a query to all other nodes that are not dead, concurrently. It returns
 // the responses by node ID, and the sorted IDs of the nodes that did not respond.
 func Gather[T any](ctx context.Context, c *RPC, path string, query url.Values) (responses map[string]T, unreachable []string) {
+	return GatherFrom[T](ctx, c, c.node.Registry.Members(), path, query)
+}
+
+// GatherFrom is Gather for some of the members.
+func GatherFrom[T any](ctx context.Context, c *RPC, members []cluster.Member, path string, query url.Values) (responses map[string]T, unreachable []string) {
 	responses = make(map[string]T)
 	var mu sync.Mutex // guards responses and unreachable
 	var wg sync.WaitGroup
-	for _, m := range c.node.Registry.Members() {
+	for _, m := range members {
 		if m.Node == c.node.ID || m.State == cluster.Dead {
 			continue
 		}
