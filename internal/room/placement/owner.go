@@ -28,6 +28,8 @@ const (
 
 	// allRooms stands for every room in a work set. It is not a valid room name.
 	allRooms = "*"
+	// localRooms stands for the rooms that this node owns or has sessions in.
+	localRooms = "/"
 )
 
 // OwnerConfig configures an Owner.
@@ -104,7 +106,11 @@ func (o *Owner) Apply(c cluster.Change) {
 		o.mu.Lock()
 		o.changedMembers = append(o.changedMembers, *c.Member)
 		o.mu.Unlock()
-		o.changed.Add(allRooms)
+		if c.Member.Node == o.node.ID {
+			o.changed.Add(allRooms)
+		} else {
+			o.changed.Add(localRooms)
+		}
 	case cluster.Reloaded:
 		o.changed.Add(allRooms)
 	default:
@@ -120,13 +126,7 @@ func (o *Owner) Run(ctx context.Context) {
 		// changed after the member is reconciled.
 		rooms := o.changed.Take()
 		o.removeLostSessions()
-		if _, all := rooms[allRooms]; all {
-			o.owned.replace(o.node.Registry.Owned())
-			for _, info := range o.sfu.List() {
-				rooms[info.Name] = struct{}{}
-			}
-			delete(rooms, allRooms)
-		}
+		o.expand(rooms)
 		for name := range rooms {
 			o.reconcile(ctx, name)
 		}
@@ -140,6 +140,28 @@ func (o *Owner) Run(ctx context.Context) {
 			o.reannounceAfterRejoin()
 		}
 	}
+}
+
+// expand replaces allRooms and localRooms by the names that they stand for. The SFU has the
+// created rooms of the whole cluster, so only the second is independent of its size.
+func (o *Owner) expand(rooms map[string]struct{}) {
+	if _, all := rooms[allRooms]; all {
+		o.owned.replace(o.node.Registry.Owned())
+		for _, info := range o.sfu.List() {
+			rooms[info.Name] = struct{}{}
+		}
+	} else if _, local := rooms[localRooms]; local {
+		for _, s := range o.sessions.List() {
+			rooms[s.Labels().Room] = struct{}{}
+		}
+		for _, owner := range o.owned.list() {
+			if _, err := o.sfu.Info(owner.Room); err == nil {
+				rooms[owner.Room] = struct{}{}
+			}
+		}
+	}
+	delete(rooms, allRooms)
+	delete(rooms, localRooms)
 }
 
 // reconcile adapts this node's part in a room to the room's current owner.
