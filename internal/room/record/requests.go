@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/workset"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recorder"
@@ -58,6 +60,7 @@ type Requests struct {
 	owns     func(room string) bool
 	window   time.Duration
 	syncing  chan struct{} // capacity 1: a lock whose wait can time out
+	changed  *workset.Set  // rooms whose requests or recordings have changed; "" for all
 
 	mu      sync.Mutex                    // guards the fields below
 	ended   map[string]recording.Manifest // by key: ends that sync has yet to process
@@ -67,7 +70,7 @@ type Requests struct {
 func newRequests(cfg *recording.Config, registry *cluster.Node) *Requests {
 	return &Requests{
 		registry: registry, owns: cfg.Owns, window: max(resumeWindow, cfg.Rejoin), syncing: make(chan struct{}, 1),
-		ended: make(map[string]recording.Manifest), claimed: make(map[string]bool),
+		ended: make(map[string]recording.Manifest), claimed: make(map[string]bool), changed: workset.New(),
 	}
 }
 
@@ -225,6 +228,40 @@ func (q *Requests) flush(ctx context.Context, room string) {
 		defer cancel()
 		_ = q.sync(ctx, room) // Service.Run retries, and logs the error
 	}
+}
+
+// apply receives a registry change. It does not block.
+func (q *Requests) apply(c cluster.Change) {
+	if c.Kind == cluster.Reloaded {
+		q.noteChange("")
+	} else if c.Kind == cluster.EntryPut && c.Entry.Table == requestTable {
+		room, _, _ := strings.Cut(c.Entry.Key, "/")
+		q.noteChange(room)
+	}
+}
+
+// noteChange includes a room, or all rooms for "", in the next syncChanged.
+func (q *Requests) noteChange(room string) {
+	if isClustered(q.registry) {
+		q.changed.Add(room)
+	}
+}
+
+// syncChanged is sync for the rooms that have changed or are recorded here. Reading every
+// request would make each node's work grow with the cluster.
+func (q *Requests) syncChanged(ctx context.Context) (err error) {
+	for _, m := range slices.AppendSeq(q.archive.Running(""), maps.Values(q.pendingEnds())) {
+		q.noteChange(m.Room)
+	}
+	for room := range q.changed.Take() {
+		if err == nil {
+			err = q.sync(ctx, room)
+		}
+		if err != nil {
+			q.noteChange(room)
+		}
+	}
+	return err
 }
 
 // sync reconciles the requests of a room, or of all rooms for "", with this node's recordings.

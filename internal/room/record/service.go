@@ -97,7 +97,10 @@ func (s *Service) URL(id string) string { return s.baseURL + "/v1/recordings/" +
 func (s *Service) CompositeURL(id string) string { return s.URL(id) + "/composite" }
 
 // Apply receives a registry change. It does not block.
-func (s *Service) Apply(c cluster.Change) { s.auto.apply(c) }
+func (s *Service) Apply(c cluster.Change) {
+	s.auto.apply(c)
+	s.Requests.apply(c)
+}
 
 // PublicationStarted starts the room's automatic or interrupted recording, if it has one.
 // It does not block.
@@ -110,6 +113,7 @@ func (s *Service) recordingChanged(m recording.Manifest) {
 	if m.State == recording.Finishing {
 		s.Requests.noteEnd(m)
 	}
+	s.Requests.noteChange(m.Room)
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -138,8 +142,9 @@ func (s *Service) Run(ctx context.Context) {
 	if !s.node.Clustered() {
 		return
 	}
+	s.Requests.noteChange("")
 	for failing := false; ; {
-		err := errors.Join(s.Requests.sync(ctx, ""), s.Roster.sync(ctx, s.Archive.Stats()))
+		err := errors.Join(s.Requests.syncChanged(ctx), s.Roster.sync(ctx, s.Archive.Stats()))
 		if err != nil && !failing && ctx.Err() == nil {
 			s.log.Warn("the state of recordings is not in the registry yet", "err", err)
 		}
