@@ -15,7 +15,9 @@ func openReports(g *Gateway) (feature, error) {
 		_, err := table.Status(id)
 		return err == nil
 	})
-	g.audience = audience.New(audience.Config{Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, Players: reports.HLSPlayers, Log: g.log})
+	g.audience = audience.New(audience.Config{
+		Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, Players: reports.HLSPlayers, Relayed: g.edges.Rooms, Log: g.log,
+	})
 	return feature{
 		run:     g.audience.Run,
 		collect: reports.Collect,

@@ -5,6 +5,8 @@
 // send reports. Each reports to one node, so the nodes' numbers add up. The other is the
 // number of addresses that reload playlists. A load balancer may show an address to every
 // node, so only the highest of those numbers counts.
+//
+// A room's owner combines the numbers. Other nodes send it theirs, and get the total in response.
 package audience
 
 import (
@@ -12,6 +14,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,7 +25,7 @@ import (
 )
 
 const (
-	pathAudience = "/node/audience" // replaces a node's counts
+	pathAudience = "/node/audience" // replaces a node's counts, and returns the totals
 
 	audienceChanged events.Type = "audience.changed"
 
@@ -50,6 +53,8 @@ type Config struct {
 	Hub  *events.Hub
 	// Players returns, by room, the number of HLS players that report to this node.
 	Players func() map[string]int
+	// Relayed returns the rooms that this node pulls from others.
+	Relayed func() []string
 	Log     *slog.Logger
 }
 
@@ -63,29 +68,31 @@ type nodeCounts struct {
 	received time.Time
 }
 
-// Counter keeps sfu.RoomInfo.HLSViewers up to date on every node. It is safe for concurrent use.
+// Counter keeps sfu.RoomInfo.HLSViewers up to date on the nodes that have a room's media.
+// It is safe for concurrent use.
 type Counter struct {
 	cfg  Config
 	wake chan struct{}
 
-	// Only Run uses these.
-	totals    map[string]count
+	// Only Run uses this.
 	announced map[string]bool // the rooms with listeners, and whether they have got a figure
 
 	mu           sync.Mutex // guards the fields below
 	addresses    map[string]map[netip.Addr]time.Time
 	addressCount int
-	peers        map[string]nodeCounts
-	observed     map[string]struct{} // rooms that have had listeners since the last count
+	totals       map[string]count      // only Run changes it
+	peers        map[string]nodeCounts // their counts of this node's rooms
+	owners       map[string]nodeCounts // their totals of their rooms
+	observed     map[string]struct{}   // rooms that have had listeners since the last count
 }
 
 // New returns a Counter and registers its RPC handler. The caller runs it.
 func New(cfg Config) *Counter {
 	c := &Counter{
-		cfg: cfg, wake: make(chan struct{}, 1), announced: map[string]bool{},
+		cfg: cfg, wake: make(chan struct{}, 1), announced: map[string]bool{}, owners: map[string]nodeCounts{},
 		addresses: map[string]map[netip.Addr]time.Time{}, peers: map[string]nodeCounts{}, observed: map[string]struct{}{},
 	}
-	noderpc.Handle(cfg.RPC, pathAudience, c.receive)
+	noderpc.HandleStream(cfg.RPC, pathAudience, c.receive)
 	cfg.Hub.Observe(c.observe)
 	return c
 }
@@ -124,30 +131,44 @@ func (c *Counter) observe(room string) {
 	}
 }
 
-func (c *Counter) receive(_ context.Context, counts nodeCounts) error {
+// receive takes another node's counts of this node's rooms, and responds with their totals.
+func (c *Counter) receive(_ context.Context, counts nodeCounts, respond func(map[string]count) error) error {
+	totals := map[string]count{}
 	c.mu.Lock()
-	defer c.mu.Unlock()
+	for room := range counts.Rooms {
+		if total := c.totals[room]; total != (count{}) {
+			totals[room] = total
+		}
+	}
 	counts.received = time.Now()
 	c.peers[counts.Node] = counts
+	c.mu.Unlock()
 	c.Wake()
-	return nil
+	return respond(totals)
 }
 
-// Run counts until ctx is done. It sets no timer while there are neither HLS viewers nor listeners.
+// Run counts until ctx is done. On a single node, it sets no timer while there are neither HLS
+// viewers nor listeners.
 func (c *Counter) Run(ctx context.Context) {
 	var calls sync.WaitGroup // each ends within an interval
 	defer calls.Wait()
+	var poll <-chan time.Time // nothing announces a relayed room
+	if c.cfg.Node.Clustered() {
+		poll = time.Tick(interval)
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.wake:
+		case <-poll:
+			if len(c.cfg.Relayed()) == 0 {
+				continue
+			}
 		}
 		local := c.countLocal()
-		if len(local) > 0 {
-			for _, peer := range c.cfg.Node.Peers() {
-				calls.Go(func() { c.send(ctx, peer.Node, local) })
-			}
+		for owner, rooms := range c.byOwner(local) {
+			calls.Go(func() { c.exchange(ctx, owner, rooms) })
 		}
 		c.updateTotals(local)
 		c.announce()
@@ -162,9 +183,32 @@ func (c *Counter) Run(ctx context.Context) {
 	}
 }
 
-func (c *Counter) send(ctx context.Context, peer string, local map[string]count) {
-	if err := c.cfg.RPC.CallWithin(ctx, interval, peer, pathAudience, nodeCounts{Node: c.cfg.Node.ID, Rooms: local}); err != nil {
-		c.cfg.Log.Debug("a node did not get the numbers of HLS viewers", "node", peer, "err", err)
+// byOwner groups the counts of other nodes' rooms. It includes every relayed room, whose
+// viewers are told the total.
+func (c *Counter) byOwner(local map[string]count) map[string]map[string]count {
+	groups := map[string]map[string]count{}
+	for _, room := range slices.AppendSeq(c.cfg.Relayed(), maps.Keys(local)) {
+		if owner, remote := c.cfg.Node.RemoteOwner(room); remote {
+			if groups[owner] == nil {
+				groups[owner] = map[string]count{}
+			}
+			groups[owner][room] = local[room]
+		}
+	}
+	return groups
+}
+
+// exchange sends counts to the owner of their rooms, and keeps its totals.
+func (c *Counter) exchange(ctx context.Context, owner string, rooms map[string]count) {
+	ctx, cancel := context.WithTimeout(ctx, interval)
+	defer cancel()
+	err := noderpc.Stream(ctx, c.cfg.RPC, owner, pathAudience, nodeCounts{Node: c.cfg.Node.ID, Rooms: rooms}, func(totals map[string]count) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.owners[owner] = nodeCounts{Rooms: totals, received: time.Now()}
+	})
+	if err != nil {
+		c.cfg.Log.Debug("a node did not get the numbers of HLS viewers", "node", owner, "err", err)
 	}
 }
 
@@ -194,14 +238,23 @@ func (c *Counter) countLocal() map[string]count {
 func (c *Counter) updateTotals(local map[string]count) {
 	totals := maps.Clone(local)
 	c.mu.Lock()
-	maps.DeleteFunc(c.peers, func(_ string, p nodeCounts) bool { return time.Since(p.received) > peerLife })
+	isExpired := func(_ string, p nodeCounts) bool { return time.Since(p.received) > peerLife }
+	maps.DeleteFunc(c.peers, isExpired)
+	maps.DeleteFunc(c.owners, isExpired)
 	for _, peer := range c.peers {
 		for room, n := range peer.Rooms {
 			totals[room] = count{totals[room].Players + n.Players, max(totals[room].Addresses, n.Addresses)}
 		}
 	}
+	// After a move, the former owner's total applies until it expires. The other nodes have
+	// reported to the new owner by then.
+	for _, owner := range c.owners {
+		maps.Copy(totals, owner.Rooms)
+	}
+	before := c.totals
+	c.totals = totals
 	c.mu.Unlock()
-	for room := range c.totals {
+	for room := range before {
 		if _, watched := totals[room]; !watched {
 			c.cfg.SFU.SetHLSViewers(room, 0)
 		}
@@ -209,7 +262,6 @@ func (c *Counter) updateTotals(local map[string]count) {
 	for room, n := range totals {
 		c.cfg.SFU.SetHLSViewers(room, max(n.Players, n.Addresses))
 	}
-	c.totals = totals
 }
 
 // announce notifies the listeners of each room that has had an audience. The hub drops repetitions.

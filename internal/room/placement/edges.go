@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -65,6 +66,13 @@ func NewEdges(n *node.Node, rpc *noderpc.RPC, rooms *sfu.Rooms, r *relay.Relay, 
 	e := &Edges{node: n, rpc: rpc, rooms: rooms, relay: r, log: log, edges: make(map[string]*edge)}
 	rpc.HandleQuery(pathEdge, func(_ context.Context, q url.Values) (any, error) { return e.status(q.Get("room")), nil })
 	return e
+}
+
+// Rooms returns the names of the pulled rooms, in no order.
+func (e *Edges) Rooms() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Collect(maps.Keys(e.edges))
 }
 
 // ensure pulls a room from its owner and waits until its live publications have

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
@@ -54,6 +55,19 @@ func TestAudienceCountsEachViewerOnce(t *testing.T) {
 		viewer.Close(t)
 		report(true)
 		await(0)
+	})
+}
+
+// The owner, the node with the HLS viewer and the node with the WHEP viewer all differ.
+func TestEdgeViewersAreToldOfHLSViewers(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.HLSStartCluster(t, func(c *gateway.Config) { c.Relay = "always" })
+		edge := nodes[2]
+		fixture.HLSOpen(t, nodes[1])
+		_, events := edge.OpenViewerSession(t, "/whep/demo")
+		stream := fixture.OpenStream(t, sim.Client(t), edge.URL()+edge.Subscribe(t, events, `["viewercount"]`))
+		stream.WaitContaining(t, "viewercount", `{"viewercount":2}`)
 	})
 }
 
