@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -56,6 +57,23 @@ func TestBootstrapInAnyOrder(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Config.Join names only the first nodes, so the others must find a bootstrapping node
+// that is not among them.
+func TestBootstrapOutsideJoin(t *testing.T) { simulate(t, testBootstrapOutsideJoin) }
+
+func testBootstrapOutsideJoin(t *testing.T) {
+	nodes := newTestNodes(t, 4)
+	for _, s := range nodes { // to learn their IDs
+		s.start(t, joining(nodes, 0))
+		s.stop(t)
+	}
+	slices.SortFunc(nodes, func(a, b *testNode) int { return strings.Compare(a.voter, b.voter) })
+	for _, s := range nodes {
+		s.start(t, joining(nodes[1:], len(nodes)))
+	}
+	awaitVoters(t, nodes, 3)
 }
 
 // Fewer nodes than Config.Expect do not bootstrap a cluster.

@@ -226,6 +226,8 @@ func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []st
 	}
 	if len(members) > 0 {
 		joined = sampleAddresses(joined, maxGreetedMembers)
+	} else if held, ok := d.bootstrapState.holder(); ok { // it leads first, and may not be in Config.Join
+		joined = append(joined, held.Address)
 	}
 	list = slices.Concat(list, sampleAddresses(others, max(0, maxGreetedMembers-len(list))), joined)
 	slices.Sort(list)

@@ -10,6 +10,7 @@ import (
 func TestGreetingsAreLimited(t *testing.T) {
 	var members []Member
 	d := &discovery{view: &clusterView{voter: "self", machine: &machine{}}, voters: func() []string { return []string{"17", "80"} }}
+	d.bootstrapState = &bootstrapState{}
 	for i := range 100 {
 		members = append(members, Member{Node: fmt.Sprint(i), Address: fmt.Sprint("127.0.0.1:", 7000+i)})
 		d.join = append(d.join, members[i].Address)
