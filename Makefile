@@ -49,8 +49,8 @@ stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
 PLAIN_STAGE = $(if $(SKIPPED),test-skipped,test-plain)
 stage.test-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=15m $(PKG)
-# Its longest simulations are not built with the race detector.
-stage.long-plain = $(GOTEST) -tags=long -timeout=30m ./egress/adapt
+# Their longest simulations are not built with the race detector.
+stage.long-plain = $(GOTEST) -tags=long -p=1 -timeout=30m -skip=^TestSimulation$$ ./egress/adapt ./internal/test/simulation
 # Real-time limits need spare CPU, but these tests mostly wait: two packages run at a time.
 stage.long-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
 stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=120m $(PKG)

@@ -143,7 +143,7 @@ func (g *Gateway) openPlacement(context.Context) error {
 	sessions := g.media.Sessions
 	source := placement.LoadSource(g.sfu, sessions, g.turn.SharedDrops)
 	if g.cfg.Env.SharesProcess() {
-		source.Process = func() load.Process { return load.Process{Cores: runtime.GOMAXPROCS(0)} }
+		source.Process = func() load.Process { return load.Process{CPU: g.cfg.Env.CPUTime(), Cores: runtime.GOMAXPROCS(0)} }
 	}
 	g.admission = placement.NewAdmission(source, g.log)
 	if err := g.openUplink(); err != nil {

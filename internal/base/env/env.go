@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
@@ -25,6 +26,16 @@ type Env struct {
 	Network Network
 	// Inspect, if not nil, receives the node's main components before it runs.
 	Inspect func(component any)
+	// CPU, if not nil, returns the cumulative CPU time that the node should measure.
+	CPU func() time.Duration
+}
+
+// CPUTime returns the CPU time of a node that shares its process.
+func (e *Env) CPUTime() time.Duration {
+	if e.CPU == nil {
+		return 0
+	}
+	return e.CPU()
 }
 
 // SharesProcess reports whether the process does other work too, so that its CPU time

@@ -5,6 +5,7 @@ package inspect
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
+	"github.com/sluicemedia/sluice/internal/room/audience"
 	"github.com/sluicemedia/sluice/internal/room/drain"
 	"github.com/sluicemedia/sluice/internal/room/outbox"
 	"github.com/sluicemedia/sluice/internal/room/placement"
@@ -40,6 +42,7 @@ type Probe struct {
 	admission *placement.Admission
 	drainer   *drain.Drainer
 	api       *api.Server
+	audience  *audience.Counter
 	analytics
 }
 
@@ -90,6 +93,8 @@ func (p *Probe) add(component any) {
 		p.drainer = c
 	case *api.Server:
 		p.api = c
+	case *audience.Counter:
+		p.audience = c
 	case analytics:
 		p.analytics = c
 	}
@@ -138,6 +143,9 @@ func (p *Probe) Watch(s load.Source) { p.admission.Measure(s) }
 
 // TellWebhooks queues an event for the webhooks, as a room's log does.
 func (p *Probe) TellWebhooks(e events.Event) { p.outbox.Put(e) }
+
+// CountHLSViewer counts a viewer of a room, as a request for its playlist does.
+func (p *Probe) CountHLSViewer(room string) { p.audience.AddAddress(room, netip.IPv6Loopback()) }
 
 // SessionIDs returns the IDs of the sessions with a role.
 func (p *Probe) SessionIDs(role string) (ids []string) {

@@ -17,6 +17,18 @@ type Host struct {
 	side    int // hosts on different sides of a partition cannot reach each other
 	frozen  bool
 	crashed bool
+	traffic Traffic
+}
+
+// Traffic counts what a host has sent and received by TCP, without headers. It leaves out
+// the hosts from [Network.Outside].
+type Traffic struct{ Bytes, Writes int }
+
+// Traffic returns the host's totals.
+func (h *Host) Traffic() Traffic {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	return h.traffic
 }
 
 // Host adds a host. rtt is its round-trip time to the hosts of other sites.
@@ -74,6 +86,16 @@ func (h *Host) Crash() {
 
 // path leads from one host to another.
 type path struct{ from, to *Host }
+
+// count adds a write to the Traffic of both ends.
+func (p path) count(size int) {
+	if !p.from.outside && !p.to.outside {
+		for _, h := range []*Host{p.from, p.to} {
+			h.traffic.Bytes += size
+			h.traffic.Writes++
+		}
+	}
+}
 
 // distance returns the one-way delay between the sites.
 func (p path) distance() time.Duration {

@@ -154,6 +154,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	switch {
 	case c.peer.err == nil && len(b) > 0:
 		c.send(bytes.Clone(b))
+		c.path.count(len(b))
 	case c.peer.err != nil && c.resetAt.IsZero():
 		c.resetAt = c.path.arrival()
 	}

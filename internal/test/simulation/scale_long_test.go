@@ -1,0 +1,10 @@
+//go:build long && !race
+
+package simulation
+
+import "testing"
+
+// TestScaleFull checks the supported size of a cluster.
+func TestScaleFull(t *testing.T) {
+	scale{small: 10, large: 100, roomsPerNode: 100, losses: 3, idleRatio: maxRatio}.compare(t)
+}
