@@ -21,6 +21,8 @@ const (
 	// maxBacklogCharge limits the media that a backlog counts as. By the time that much is
 	// sent, the viewer's own rate control has reacted to a queue.
 	maxBacklogCharge = 2 * time.Second
+	// backlogRetry is how often a refused backlog is tried again.
+	backlogRetry = 50 * time.Millisecond
 )
 
 // expectation is the expected rate of a track. It is guarded by the room's lock.
@@ -155,9 +157,8 @@ func (t *Track) AnnounceRate(bitrate uint64, fps float64) {
 	}
 }
 
-// LimitBacklogs makes a new viewer wait for the next keyframe, instead of starting from the
-// cached one, unless allow accepts that many more bits. allow must not block or call into
-// this package.
+// LimitBacklogs delays a viewer's start from the cached keyframe until allow accepts that many
+// more bits, or the next keyframe arrives. allow must not block or call into this package.
 func (rs *Rooms) LimitBacklogs(allow func(bits int64) bool) { rs.allowBacklog.Store(&allow) }
 
 // takeBacklog reports whether the node's link has room to send the cache to one more viewer.

@@ -43,8 +43,11 @@ func (t *Track) sendFeedback(now time.Time) (next time.Time) {
 		// Ignore the error: an unreachable publisher's source will end.
 		_ = t.src.WriteRTCP([]rtcp.Packet{p})
 	}
-	if timedOut {
-		t.sendDeferredBacklogs()
+	if timedOut || t.backlogsRefused.Load() {
+		t.sendDeferredBacklogs(timedOut)
+	}
+	if retry := now.Add(backlogRetry); t.backlogsRefused.Load() && (next.IsZero() || retry.Before(next)) {
+		return retry
 	}
 	return next
 }

@@ -19,10 +19,11 @@ func (t *Track) replay(at *slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := &t.targets[at.index]
+	v.switched, v.backlogRefused = false, false
 	if v.backlogDeferred, _ = t.recv.responsiveness(); v.backlogDeferred {
 		return
 	}
-	if backlog := t.cache.share(); backlog != nil {
+	if backlog := t.backlogFor(v); backlog != nil {
 		v.out.Bind(t, v.format, backlog)
 	}
 }

@@ -2,11 +2,14 @@ package sfu
 
 import (
 	"bytes"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/egress"
 )
 
 // requestKeyframe sends a PLI from the viewer and lets the node act on it.
@@ -115,4 +118,38 @@ func TestNoReplay(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRefusedBacklogIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var room atomic.Bool
+		rs := newRooms(t, Config{})
+		rs.LimitBacklogs(func(int64) bool { return room.Swap(false) })
+		live(t, rs, "r", "", ClaimConfig{})
+		time.Sleep(2 * maxFreshKeyframeAge)
+		w := realViewer(t, subscribe(t, rs, "r"))
+		time.Sleep(2 * fastResponseTime)
+		for sent, name := range []string{"start", "replay"} {
+			before := len(w.packets())
+			room.Store(true)
+			time.Sleep(2 * backlogRetry)
+			if after := len(w.packets()); before != sent || after != sent+1 {
+				t.Fatalf("%s: got %d packets without room and %d with it, want %d and one more", name, before, after, sent)
+			}
+			w.requestKeyframe()
+		}
+	})
+}
+
+func TestLayerSwitchNeedsNoRoomForBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rs := newRooms(t, Config{})
+		rs.LimitBacklogs(func(int64) bool {
+			t.Error("the link was asked")
+			return true
+		})
+		p := live(t, rs, "r", "", ClaimConfig{})
+		defer p.track.detach(p.track.attach(&discard{}, egress.Format{}, p.track, false))
+		time.Sleep(3 * fastResponseTime)
+	})
 }

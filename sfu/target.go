@@ -11,8 +11,10 @@ type target struct {
 	out    output
 	format egress.Format
 	// backlogDeferred is set if the cached GOP was not sent because a new keyframe is
-	// expected shortly.
-	backlogDeferred bool
+	// expected shortly, or, with backlogRefused, because the node's link had no room for it.
+	backlogDeferred, backlogRefused bool
+	// switched is set if the viewer came from another track. Its backlog is never refused.
+	switched bool
 	// filter drops SVC layers.
 	filter layerFilter
 	slot   *slot
@@ -38,14 +40,14 @@ func (t *Track) addTarget(v target) *slot {
 func (t *Track) attach(out output, f egress.Format, from *Track, waited bool) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	v := target{out: out, format: f}
+	v := target{out: out, format: f, switched: from != nil}
 	var backlog []*egress.Packet
 	if t.kind == video {
 		fast, known := t.recv.responsiveness()
 		age := t.cache.age(time.Now())
 		v.backlogDeferred = !waited && (fast && age > staleKeyframeAge || from != nil && from.claim == t.claim && (fast || !known))
-		if !v.backlogDeferred && (from != nil || t.takeBacklog()) {
-			backlog = t.cache.share()
+		if !v.backlogDeferred {
+			backlog = t.backlogFor(&v)
 		}
 		if len(backlog) == 0 || !known && age > probeKeyframeAge {
 			t.RequestKeyframe()
@@ -72,21 +74,36 @@ func (t *Track) hasFreshKeyframe(now time.Time) bool {
 	return len(t.cache.packets) > 0 && t.cache.age(now) <= maxFreshKeyframeAge
 }
 
-// sendDeferredBacklogs sends the cached GOP to viewers whose requested keyframe did not
-// arrive in time.
-func (t *Track) sendDeferredBacklogs() {
+// backlogFor returns the cached GOP, if any. If the node's link has no room for it, it returns
+// nil and has the feedback loop try again. The track's lock must be held.
+func (t *Track) backlogFor(v *target) []*egress.Packet {
+	refused := !v.switched && !t.takeBacklog()
+	if v.backlogDeferred, v.backlogRefused = refused, refused; !refused {
+		return t.cache.share()
+	}
+	if !t.backlogsRefused.Swap(true) {
+		t.claim.wakeFeedback()
+	}
+	return nil
+}
+
+// sendDeferredBacklogs sends the cached GOP to viewers for which the link had no room and, if
+// timedOut is set, to those whose requested keyframe did not arrive in time.
+func (t *Track) sendDeferredBacklogs(timedOut bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	refused := false
 	for i := range t.targets {
 		v := &t.targets[i]
-		if !v.backlogDeferred {
+		if !v.backlogDeferred || !v.backlogRefused && !timedOut {
 			continue
 		}
-		v.backlogDeferred = false
-		if backlog := t.cache.share(); backlog != nil && t.takeBacklog() {
+		if backlog := t.backlogFor(v); backlog != nil {
 			v.out.Bind(t, v.format, backlog)
 		}
+		refused = refused || v.backlogRefused
 	}
+	t.backlogsRefused.Store(refused)
 }
 
 // detach removes a viewer in constant time, by moving the last viewer into its slot.

@@ -96,6 +96,8 @@ type Track struct {
 	remoteReorders    atomic.Bool               // see DescribeBFrames
 	muted             atomic.Bool               // changed under the room's lock and the track's
 
+	backlogsRefused atomic.Bool // a target may have backlogRefused; changed under the track's lock
+
 	// Guarded by the room's lock.
 	expected     expectation
 	silent       bool   // the layer is inactive
