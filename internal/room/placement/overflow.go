@@ -3,6 +3,7 @@ package placement
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,8 +22,12 @@ const (
 	overflowTimeout = 2 * time.Second
 	// overflowHops is the number of hops after which an offer cannot be passed on.
 	overflowHops = 2
-	// declineMemory is how long at most a node that has declined is not asked again.
+	// declineMemory is how long a node that has declined is not asked again.
 	declineMemory = 2 * time.Second
+	// askTimeout is the part of the search that a node of this region may take.
+	askTimeout = overflowTimeout / 2
+	// stallMemory is declineMemory for a node that has not responded within askTimeout.
+	stallMemory = 8 * time.Second
 )
 
 var errDeclined = errors.New("placement: no room for the viewer")
@@ -36,12 +41,13 @@ type overflowRequest struct {
 
 // overflow returns the node for a viewer that would be served here: another one if the link is
 // too full, and if one has room. The owner keeps a part of its link for feeding those nodes.
+// A viewer of a group leaves the node of its budget only instead of being refused.
 func (p *Placer) overflow(ctx context.Context, o Offer) string {
 	if o.Rate == nil || o.Hops >= overflowHops || p.relayMode == "never" {
 		return p.node.ID
 	}
 	rate := o.Rate()
-	if rate == 0 || !p.link.IsNearlyFull(rate) || !p.node.Owns(o.Room) && p.link.Fits(rate) {
+	if rate == 0 || !p.link.IsNearlyFull(rate) || (o.Group != "" || !p.node.Owns(o.Room)) && p.link.Fits(rate) {
 		return p.node.ID
 	}
 	search, cancel := context.WithTimeout(ctx, overflowTimeout)
@@ -50,19 +56,17 @@ func (p *Placer) overflow(ctx context.Context, o Offer) string {
 		nodes = slices.DeleteFunc(nodes, func(m cluster.Member) bool { return p.declined.has(o.Room, m.Node) })
 		slices.SortFunc(nodes, byHash(o.Room)) // a room fills one node after the other, because each takes a copy
 		for _, m := range nodes {
-			if search.Err() != nil || p.declined.has(o.Room, m.Node) {
-				continue
-			}
 			request := overflowRequest{Room: o.Room, Publication: o.Publication, Node: m.Node, Rate: rate}
-			if p.Ping(search, m.Node) == nil && p.rpc.Call(search, m.Node, pathOverflow, request) == nil {
+			if p.declined.ask(search, request, p.isRemote(m.Node), p.offerOverflow) {
 				return m.Node
-			}
-			if ctx.Err() == nil {
-				p.declined.add(o.Room, m.Node)
 			}
 		}
 	}
 	return p.node.ID
+}
+
+func (p *Placer) offerOverflow(ctx context.Context, r overflowRequest) bool {
+	return p.Ping(ctx, r.Node) == nil && p.rpc.Call(ctx, r.Node, pathOverflow, r) == nil
 }
 
 // acceptOverflow prepares this node for another's viewer, or returns an error.
@@ -113,22 +117,45 @@ func (e *Edges) takesOverflow(room string) bool {
 
 // declines holds the nodes that have recently declined a room's viewer. The zero value is empty.
 type declines struct {
-	mu    sync.Mutex // guards the fields below
-	since time.Time
-	set   map[[2]string]bool
+	mu    sync.Mutex // guards until
+	until map[[2]string]time.Time
 }
 
-func (d *declines) add(room, node string) {
+// ask reports whether a node accepts a request, and remembers if it does not.
+func (d *declines) ask(search context.Context, r overflowRequest, remote bool, accepts func(context.Context, overflowRequest) bool) bool {
+	if search.Err() != nil || d.has(r.Room, r.Node) {
+		return false
+	}
+	start, timeout := time.Now(), askTimeout
+	if remote { // connecting and pulling take several long round trips
+		timeout = overflowTimeout
+	}
+	ctx, cancel := context.WithTimeout(search, timeout)
+	defer cancel()
+	switch {
+	case accepts(ctx, r):
+		return true
+	case time.Since(start) >= askTimeout:
+		d.add(r.Room, r.Node, stallMemory)
+	case search.Err() == nil:
+		d.add(r.Room, r.Node, declineMemory)
+	}
+	return false
+}
+
+func (d *declines) add(room, node string, memory time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.since) >= declineMemory {
-		d.since, d.set = time.Now(), map[[2]string]bool{}
+	if d.until == nil {
+		d.until = map[[2]string]time.Time{}
 	}
-	d.set[[2]string{room, node}] = true
+	now := time.Now()
+	maps.DeleteFunc(d.until, func(_ [2]string, until time.Time) bool { return now.After(until) })
+	d.until[[2]string{room, node}] = now.Add(memory)
 }
 
 func (d *declines) has(room, node string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.since) < declineMemory && d.set[[2]string{room, node}]
+	return time.Now().Before(d.until[[2]string{room, node}])
 }
