@@ -282,7 +282,8 @@ paths:
         sends a `layers` event. The 201 links to this URL with the relation `urn:ietf:params:whep:ext:core:layer`.
 
         `publication`, `audio`, `video`, `priority` and `except` change what the session carries, and stay in effect until they are sent
-        again. A request that has only these keeps the selection.
+        again. A request that has only these keeps the selection. One that resumes audio or video gets 503 and changes nothing if the
+        node's outgoing link has no room for it.
       security: [{}, { bearer: [] }]
       requestBody:
         required: true

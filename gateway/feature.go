@@ -21,7 +21,6 @@ type feature struct {
 	flush       func(context.Context) // after the last event, while other nodes can still be called
 	routes      func(*api.Locator) []api.Route
 	collect     metrics.Source
-	sentBytes   func() uint64 // so far, on the link that viewers share
 	apply       func(cluster.Change)
 	onRoomEvent func(sfu.Event)
 	onSession   func(session.Event)
@@ -74,15 +73,6 @@ func (fs features) metrics() (list []metrics.Source) {
 		}
 	}
 	return list
-}
-
-func (fs features) sentBytes() (total uint64) {
-	for _, f := range fs {
-		if f.sentBytes != nil {
-			total += f.sentBytes()
-		}
-	}
-	return total
 }
 
 func (fs features) apply(c cluster.Change) {

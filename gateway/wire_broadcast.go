@@ -62,7 +62,7 @@ func openHLS(g *Gateway) (feature, error) {
 		IsPublic: g.access.Playlists.IsPublic, Demand: g.demand,
 		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Log: g.log,
 	})
-	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url}
+	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url, OnSent: g.uplink.CountDownload}
 	handlers.OnViewer = func(room string, client netip.Addr) { g.audience.AddAddress(room, client) } // openReports runs later
 	apply := func(c cluster.Change) {
 		// A cached keyframe would show new viewers, of HLS or WHEP, what came before the room opened.
@@ -74,7 +74,7 @@ func openHLS(g *Gateway) (feature, error) {
 		service.Apply(c)
 	}
 	return feature{
-		run: service.Run, close: service.Close, apply: apply, collect: handlers.Collect, sentBytes: handlers.SentBytes,
+		run: service.Run, close: service.Close, apply: apply, collect: handlers.Collect,
 		routes: func(*api.Locator) []api.Route { return handlers.Routes() },
 	}, nil
 }

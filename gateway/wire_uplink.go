@@ -21,7 +21,7 @@ func (c *Config) maxEgress() (int64, error) {
 	return rate, nil
 }
 
-// openUplink creates the admission by bit rate. It reads the features only once the node runs.
+// openUplink creates the admission by bit rate. It reads the destinations only once the node runs.
 func (g *Gateway) openUplink() error {
 	limit, err := g.cfg.maxEgress()
 	if err != nil {
@@ -29,17 +29,20 @@ func (g *Gateway) openUplink() error {
 	}
 	g.uplink = uplink.New(uplink.Config{
 		Limit: limit, Log: g.log,
-		Rates: func(started map[string]bool) int64 { return g.sfu.ViewerRates(started) + g.remotes.ExpectedRate() },
+		Rates: func(started map[string]bool) (viewers, destinations int64) {
+			return g.sfu.ViewerRates(started), g.remotes.ExpectedRate()
+		},
 		Traffic: func() uplink.Traffic {
 			media := g.media.Sessions.Load()
 			return uplink.Traffic{
 				Packets: media.Packets, Retransmitted: media.Retransmitted, Dropped: media.SendDrops, Payload: media.Bytes,
-				Other:  g.features.sentBytes() + g.relay.Stats().Sent.Bytes + g.turn.RemoteBytes(),
+				Other:  g.relay.Stats().Sent.Bytes + g.turn.RemoteBytes(),
 				FullAt: g.admission.Status().LinkFullAt,
 			}
 		},
 	})
 	g.sfu.LimitBacklogs(g.uplink.AllowBacklog)
+	g.whep.AdmitRate = g.uplink.Raise
 	return nil
 }
 

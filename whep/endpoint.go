@@ -32,6 +32,9 @@ type Endpoint struct {
 	// RoomLatency returns the latency for the viewers of a room that ask for none and have no
 	// budget. A nil function or an invalid result means LatencyAuto.
 	RoomLatency func(room string) Latency
+	// AdmitRate, if not nil, is called before a viewer resumes audio or video, with its
+	// [sfu.Rooms.ExpectedRate] without and with that media. PostLayer returns its error.
+	AdmitRate func(labels session.Labels, from, to int64) error
 
 	viewers       sse.ByID[*viewer]
 	subscriptions sse.ByID[*sfu.Subscription] // by public ID
@@ -68,11 +71,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	if err != nil {
 		return err
 	}
-	resume := parseResume(r.URL.Query().Get(ResumeParameter))
-	if query.hint != (sfu.Selection{}) && resume.Selection == (sfu.Selection{}) {
-		resume.Selection = query.hint
-	}
-	req := request{setup, resume, query, e.latencyOf(labels.Room, query)}
+	req := request{setup, query.resume(r.URL.Query()), query, e.latencyOf(labels.Room, query)}
 	preferred := prefersCounterOffer(r.Header)
 	s, countered, err := e.admitAndOpen(r.Context(), body, req, preferred || e.CounterOffer)
 	if err != nil {
@@ -164,7 +163,7 @@ func (e *Endpoint) open(
 	if err != nil {
 		return nil, err
 	}
-	v.sub = sub
+	v.sub, v.labels = sub, setup.Labels
 	e.viewers.Add(setup.ID, v)
 	e.subscriptions.Add(session.PublicID(setup.ID), sub)
 	cleanup := func() {

@@ -71,7 +71,7 @@ func (e *Endpoint) PostLayer(w http.ResponseWriter, r *http.Request, id string) 
 		return refuse(session.ProblemJSON, "%s Send a JSON object such as {\"mediaId\":\"0\",\"rid\":\"h\"}.", malformed.Detail)
 	}
 	if req.steeringRequest != (steeringRequest{}) {
-		return v.steer(w, &req)
+		return e.steer(w, v, &req)
 	}
 	want, err := v.selection(&req)
 	if err != nil {

@@ -12,6 +12,6 @@ func PlaybackOf(room, publication string, query url.Values) sfu.Playback {
 	q, _ := parseOfferQuery(query, publication) // Post reports the error
 	return sfu.Playback{
 		Room: room, Publication: publication,
-		NoAudio: q.steering.NoAudio, NoVideo: q.steering.NoVideo, Speakers: q.speakers, Selection: q.hint,
+		NoAudio: q.steering.NoAudio, NoVideo: q.steering.NoVideo, Speakers: q.speakers, Selection: q.resume(query).Selection,
 	}
 }

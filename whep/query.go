@@ -1,6 +1,7 @@
 package whep
 
 import (
+	"cmp"
 	"net/url"
 	"regexp"
 	"slices"
@@ -128,4 +129,11 @@ func (e *Endpoint) Target(id string) (publication string, query url.Values, ok b
 	set(s.NoAudio, "audio", "false")
 	set(s.NoVideo, "video", "false")
 	return s.Publication, query, true
+}
+
+// resume returns the state that the session starts with. A resumed selection overrides the hint.
+func (q offerQuery) resume(values url.Values) sfu.Resume {
+	r := parseResume(values.Get(ResumeParameter))
+	r.Selection = cmp.Or(r.Selection, q.hint)
+	return r
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const testBudget = "budget=0123456789abcdef"
@@ -54,4 +55,12 @@ func FuzzOfferQuery(f *testing.F) {
 			t.Errorf("accepted %+v", q)
 		}
 	})
+}
+
+func TestPlaybackOfResumedSession(t *testing.T) {
+	want := sfu.Selection{RID: "h"}
+	query := url.Values{"maxHeight": {"90"}, ResumeParameter: {formatResume(sfu.Resume{Selection: want})}}
+	if got := PlaybackOf("r", "", query).Selection; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }

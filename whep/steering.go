@@ -1,6 +1,7 @@
 package whep
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 
@@ -27,7 +28,7 @@ type cutResponse struct {
 }
 
 // steer serves a layer request that has steering keys.
-func (v *viewer) steer(w http.ResponseWriter, req *layerRequest) error {
+func (e *Endpoint) steer(w http.ResponseWriter, v *viewer, req *layerRequest) error {
 	if err := req.check(v.speakers); err != nil {
 		return err
 	}
@@ -39,7 +40,7 @@ func (v *viewer) steer(w http.ResponseWriter, req *layerRequest) error {
 		}
 		want = &selection
 	}
-	cut, err := v.sub.Steer(req.apply, want)
+	cut, err := e.admitAndSteer(v, req.apply, want)
 	if err != nil {
 		return err
 	}
@@ -55,6 +56,27 @@ func (v *viewer) steer(w http.ResponseWriter, req *layerRequest) error {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(response) //nolint:errchkjson // the client has gone
 	return nil
+}
+
+// admitAndSteer steers the viewer, unless AdmitRate refuses the media that would resume.
+func (e *Endpoint) admitAndSteer(v *viewer, edit func(*sfu.Steering), want *sfu.Selection) (sfu.Cut, error) {
+	v.steerMu.Lock()
+	defer v.steerMu.Unlock()
+	from := v.sub.Steering()
+	to := from
+	edit(&to)
+	if e.AdmitRate != nil && (from.NoAudio && !to.NoAudio || from.NoVideo && !to.NoVideo) {
+		rate := func(s sfu.Steering, selection *sfu.Selection) int64 {
+			return e.Rooms.ExpectedRate(sfu.Playback{
+				Room: v.labels.Room, Publication: s.Publication, NoAudio: s.NoAudio, NoVideo: s.NoVideo, Speakers: v.speakers, Selection: *selection,
+			})
+		}
+		current := new(v.sub.Resume().Selection)
+		if err := e.AdmitRate(v.labels, rate(from, current), rate(to, cmp.Or(want, current))); err != nil {
+			return sfu.Cut{}, err
+		}
+	}
+	return v.sub.Steer(edit, want)
 }
 
 func (r *steeringRequest) check(speakers bool) error {

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -11,13 +12,16 @@ import (
 // viewer holds the subscription and the event state of a viewer's session.
 type viewer struct {
 	sub    *sfu.Subscription // set before the viewer is registered
-	video  int               // index of the offer's video section, or -1
+	labels session.Labels
+	video  int // index of the offer's video section, or -1
 	events sse.Session
 	// From the offer's query.
 	budget   string
 	speakers bool
 	latency  Latency
 
+	// steerMu is held from the admission of a steering request until it is applied.
+	steerMu sync.Mutex
 	// emitMu is held while layers are looked up and emitted. It is taken before mu.
 	emitMu sync.Mutex
 

@@ -86,13 +86,12 @@ const (
 	ReasonThrottled Reason = "cpu_throttled" // the control group uses up its CPU quota
 	ReasonMemory    Reason = "memory"        // near the memory limit
 	ReasonRecvDrops Reason = "receive_drops" // the media socket is not read fast enough
-	ReasonEgress    Reason = "egress"        // the expected bit rate exceeds the link; decided by the node, not by a Monitor
 )
 
 // Reasons returns all reasons except ReasonNone.
 func Reasons() []Reason {
 	return []Reason{
 		ReasonCPU, ReasonShards, ReasonJoins, ReasonDelay, ReasonSched, ReasonSendDrops, ReasonRecvDrops,
-		ReasonSendQueue, ReasonThrottled, ReasonMemory, ReasonEgress,
+		ReasonSendQueue, ReasonThrottled, ReasonMemory,
 	}
 }

@@ -3,6 +3,7 @@ package hls
 import (
 	"bytes"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -52,18 +53,28 @@ func (h *Handlers) send(w http.ResponseWriter, r *api.Request, body []byte, cont
 	for i, name := range [...]string{"Content-Type", "Cache-Control", "Accept-Ranges", "Content-Length"} {
 		header[name] = values[i : i+1 : i+1]
 	}
+	out := countingWriter{w, h, r.Subnet()}
 	if len(r.Header["Range"]) > 0 {
-		err := api.ServeContent(w, r, time.Time{}, bytes.NewReader(body))
-		if n, _ := strconv.ParseUint(header.Get("Content-Length"), 10, 64); err == nil && r.Method != http.MethodHead {
-			h.sent.Add(n)
-		}
-		return err
+		return api.ServeContent(out, r, time.Time{}, bytes.NewReader(body))
 	}
 	if r.Method != http.MethodHead {
-		n, _ := w.Write(body) // fails only if the client has disconnected
-		h.sent.Add(uint64(n))
+		_, _ = out.Write(body) // fails only if the client has disconnected
 	}
 	return nil
+}
+
+// countingWriter counts the bytes that a client's connection has taken.
+type countingWriter struct {
+	http.ResponseWriter
+	handlers *Handlers
+	client   netip.Addr
+}
+
+func (w countingWriter) Write(b []byte) (int, error) {
+	n, err := w.ResponseWriter.Write(b)
+	w.handlers.sent.Add(uint64(n))
+	w.handlers.OnSent(w.client, n)
+	return n, err
 }
 
 // acceptsGzip reports whether Accept-Encoding names gzip with a weight above 0 (RFC 9110

@@ -37,6 +37,8 @@ type Handlers struct {
 	BaseURL   string
 	// OnViewer is called for each media playlist that a client gets.
 	OnViewer func(room string, client netip.Addr)
+	// OnSent is called with the size of each piece of a body that has been written.
+	OnSent func(client netip.Addr, bytes int)
 
 	sent atomic.Uint64 // bytes
 }
@@ -238,9 +240,6 @@ func (h *Handlers) url(w http.ResponseWriter, r *api.Request) error {
 	}
 	return httpx.WriteJSON(w, http.StatusOK, view)
 }
-
-// SentBytes returns the bytes of playlists and media sent to clients.
-func (h *Handlers) SentBytes() uint64 { return h.sent.Load() }
 
 // Collect is a metrics.Source.
 func (h *Handlers) Collect(out metrics.Sink) {

@@ -9,7 +9,6 @@ package uplink
 import (
 	"context"
 	"log/slog"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,18 +29,16 @@ const (
 	// nearlyFull is the share of the limit from which other nodes should take new viewers.
 	nearlyFull = 0.8
 
-	// The backlogs of new viewers may take the spare rate for backlogTime, and may queue
-	// backlogQueue of the link's time beyond that.
-	backlogTime  = 500 * time.Millisecond
-	backlogQueue = 50 * time.Millisecond
+	// reason labels the refusals in logs and metrics.
+	reason load.Reason = "egress"
 )
 
 // Config configures a Link.
 type Config struct {
 	Limit   int64 // 0 means that it is learned
 	Traffic func() Traffic
-	// Rates returns the expected rate of viewers and destinations, like sfu.Rooms.ViewerRates.
-	Rates func(started map[string]bool) int64
+	// Rates returns the expected rates of viewers, like sfu.Rooms.ViewerRates, and of destinations.
+	Rates func(started map[string]bool) (viewers, destinations int64)
 	Log   *slog.Logger
 }
 
@@ -49,22 +46,23 @@ type Config struct {
 type Link struct {
 	cfg Config
 
-	// The bits of backlogs that may be under way, and those that are. The SFU uses them with
-	// its locks held.
-	backlogLimit, backlogs atomic.Int64
+	backlogs  backlogBudget
+	downloads downloads
+	reached   atomic.Bool // something did not fit since the last reading
 
 	sumMu  sync.Mutex // held while Config.Rates runs; guards summed; taken before mu
 	summed time.Time
 
-	mu           sync.Mutex // guards the fields below; taken before a session's lock
-	limit        int64      // 0 if there is none
-	playing      int64      // from Config.Rates
-	other        int64
-	reserved     int64                // the sum of reservations
-	reservations map[any]*reservation // by the Value of a session's labels, or by relayKey
-	refused      uint64
-	refusedAt    time.Time // of the last refusal; zero once the link has reopened
-	refusedRate  int64
+	mu              sync.Mutex // guards the fields below; taken before a session's lock
+	limit           int64      // 0 if there is none
+	playing, pushed int64      // from Config.Rates
+	other           int64
+	reserved        int64                // the sum of the reservations that are held
+	reservations    map[any]*reservation // by the Value of a session's labels, or by relayKey
+	hopeless        *refusal             // the last one, until the reservations or the sum change
+	refused         uint64
+	refusedAt       time.Time // of the last refusal; zero once the link has reopened
+	refusedRate     int64
 }
 
 // New returns a Link. The caller runs Run, and passes session events to OnSession.
@@ -90,16 +88,18 @@ func (l *Link) Run(ctx context.Context) {
 			continue
 		}
 		viewers, other := after.ratesSince(before, now.Sub(since))
-		limit := l.cfg.Limit
-		if limit == 0 {
-			if learned.observe(viewers+other, after.FullAt.After(before.FullAt), now) {
+		limit, expected := l.rates()
+		downloaded, counted := l.downloads.take(now.Sub(since), limit)
+		if l.cfg.Limit == 0 {
+			learned.probe(l.reached.Swap(false) || expected > limit, now)
+			if learned.observe(viewers+other+downloaded, after.FullAt.After(before.FullAt), now) {
 				l.cfg.Log.Warn("link capacity learned; set --max-egress to avoid the overload", "bits_per_second", learned.limit(now))
 			}
 			limit = learned.limit(now)
 		}
 		l.mu.Lock()
 		l.limit = limit
-		l.other = int64(otherWeight*float64(other) + (1-otherWeight)*float64(l.other))
+		l.other = int64(otherWeight*float64(other+counted) + (1-otherWeight)*float64(l.other))
 		l.limitBacklogs()
 		l.mu.Unlock()
 		l.refresh()
@@ -124,8 +124,7 @@ func (l *Link) refresh() (limited bool) {
 func (l *Link) sum() {
 	l.sumMu.Lock()
 	defer l.sumMu.Unlock()
-	elapsed := time.Since(l.summed)
-	if elapsed < maxSumAge {
+	if time.Since(l.summed) < maxSumAge {
 		return
 	}
 	started := map[string]bool{}
@@ -136,32 +135,42 @@ func (l *Link) sum() {
 		}
 	}
 	l.mu.Unlock()
-	playing := l.cfg.Rates(started)
+	playing, pushed := l.cfg.Rates(started)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.playing, l.summed = playing, time.Now()
+	l.playing, l.pushed, l.summed, l.hopeless = playing, pushed, time.Now(), nil
 	for key, r := range l.reservations {
-		if r.session != nil && started[r.session.Session] || r.isRelay && time.Since(r.since) >= relayHold {
+		if r.session != nil && started[r.session.Session] || r.hold > 0 && time.Since(r.since) >= r.hold {
 			l.remove(key)
 		}
 	}
 	l.limitBacklogs()
-	sent := float64(max(l.spare(), l.limit/100)) * elapsed.Seconds()
-	l.backlogs.Add(-int64(min(sent, float64(l.backlogs.Load()))))
 }
 
 // spare returns the rate that is left, which may be negative. The caller holds mu.
-func (l *Link) spare() int64 { return l.limit - l.playing - l.other - l.reserved }
+func (l *Link) spare() int64 { return l.limit - l.playing - l.pushed - l.other - l.reserved }
 
-// fits reports whether the rate is left. The caller holds mu.
-func (l *Link) fits(rate int64) bool { return l.limit == 0 || rate <= l.spare() }
+// fits reports whether the rate is left. A learned limit may be wrong, so it always has room
+// for the first viewer. The caller holds mu.
+func (l *Link) fits(rate int64) bool {
+	return l.limit == 0 || rate <= l.spare() || l.cfg.Limit == 0 && l.playing+l.reserved == 0
+}
+
+// admits is fits for a rate that somebody is asking for. The caller holds mu.
+func (l *Link) admits(rate int64) bool {
+	if rate == 0 || l.fits(rate) {
+		return true
+	}
+	l.reached.Store(true)
+	return false
+}
 
 // Fits reports whether the link has room for the rate.
 func (l *Link) Fits(rate int64) bool {
 	l.refresh()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.fits(rate)
+	return l.admits(rate)
 }
 
 // IsNearlyFull reports whether one more viewer of the rate would take room that the link
@@ -174,27 +183,11 @@ func (l *Link) IsNearlyFull(rate int64) bool {
 }
 
 // limitBacklogs must follow a change of spare. The caller holds mu.
-func (l *Link) limitBacklogs() {
-	bits := int64(math.MaxInt64)
-	if l.limit > 0 {
-		bits = int64(float64(max(0, l.spare()))*backlogTime.Seconds() + float64(l.limit)*backlogQueue.Seconds())
-	}
-	l.backlogLimit.Store(bits)
-}
+func (l *Link) limitBacklogs() { l.backlogs.set(l.limit, max(0, l.spare())) }
 
-// AllowBacklog reports whether a new viewer's backlog fits, and counts it if so. It takes no lock.
-func (l *Link) AllowBacklog(bits int64) bool {
-	for {
-		switch limit, used := l.backlogLimit.Load(), l.backlogs.Load(); {
-		case limit == math.MaxInt64:
-			return true
-		case used+bits > limit:
-			return false
-		case l.backlogs.CompareAndSwap(used, used+bits):
-			return true
-		}
-	}
-}
+// AllowBacklog reports whether a new viewer's backlog fits, and counts it if so. The SFU may
+// call it with its locks held.
+func (l *Link) AllowBacklog(bits int64) bool { return l.backlogs.take(bits) }
 
 // reopen logs that a viewer like the last refused one fits again.
 func (l *Link) reopen(now time.Time) {
@@ -211,7 +204,7 @@ func (l *Link) reopen(now time.Time) {
 
 func (l *Link) logAttrs() []any {
 	limit, expected := l.rates()
-	return []any{"role", load.Viewer.String(), "reason", string(load.ReasonEgress), "egress", expected, "max_egress", limit}
+	return []any{"role", load.Viewer.String(), "reason", string(reason), "egress", expected, "max_egress", limit}
 }
 
 func (l *Link) rates() (limit, expected int64) {
@@ -224,7 +217,7 @@ func (l *Link) rates() (limit, expected int64) {
 func (l *Link) AddTo(s *load.Status, viewers int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.Refused[load.Viewer][load.ReasonEgress] = l.refused
+	s.Refused[load.Viewer][reason] = l.refused
 	s.Closed[load.Viewer] = s.Closed[load.Viewer] || !l.refusedAt.IsZero()
 	if l.limit > 0 && l.playing > 0 && viewers > 0 {
 		s.Room = int(min(int64(s.Room), max(0, l.spare())*int64(viewers)/l.playing))

@@ -21,6 +21,7 @@ type fakeNode struct {
 	*Link
 	mu      sync.Mutex // guards the fields below
 	started []string
+	pushed  int64
 	traffic Traffic
 }
 
@@ -35,13 +36,13 @@ func run(t *testing.T, limit int64, test func(*testing.T, *fakeNode)) {
 				defer n.mu.Unlock()
 				return n.traffic
 			},
-			Rates: func(started map[string]bool) int64 {
+			Rates: func(started map[string]bool) (int64, int64) {
 				n.mu.Lock()
 				defer n.mu.Unlock()
 				for _, id := range n.started {
 					started[id] = true
 				}
-				return int64(len(n.started)) * mbit
+				return int64(len(n.started)) * mbit, n.pushed
 			},
 		})
 		go n.Run(t.Context())
@@ -162,6 +163,7 @@ func TestUnusedReservationsGiveWay(t *testing.T) {
 				}
 				time.Sleep(staleAfter)
 				n.wantRoom(t, 1)
+				last := n.offer(1).answer()
 				for i, v := range held {
 					if state == "slow body" {
 						v.answer()
@@ -170,6 +172,7 @@ func TestUnusedReservationsGiveWay(t *testing.T) {
 						t.Errorf("session %d could still connect", i)
 					}
 				}
+				last.event.Close(session.CauseNoICE)
 				n.wantRoom(t, 1)
 			})
 		})
@@ -223,9 +226,13 @@ func TestLearnedCapacity(t *testing.T) {
 		n.send(10, 30, 20)
 		n.send(1, 3, 2) // the viewers leave
 		n.send(60, 20, 20)
-		n.wantRoom(t, 18)
+		if limit, _ := n.rates(); limit/mbit != 18 { // a refusal would start a probe
+			t.Errorf("got the limit %d, want 18 Mbit/s", limit)
+		}
 		time.Sleep(doublingTime - time.Minute)
-		n.wantRoom(t, 37)
+		if limit, _ := n.rates(); limit/mbit != 37 {
+			t.Errorf("got the limit %d, want 37 Mbit/s", limit)
+		}
 		time.Sleep(forgetAfter - doublingTime + time.Second)
 		if limit, _ := n.rates(); limit != 0 {
 			t.Errorf("got the limit %d, want it forgotten", limit)
@@ -238,5 +245,96 @@ func TestLearnedCapacity(t *testing.T) {
 	run(t, 50*mbit, func(t *testing.T, n *fakeNode) {
 		n.send(10, 30, 20)
 		n.wantRoom(t, 50)
+	})
+}
+
+func TestFalseLimitGoesAway(t *testing.T) {
+	run(t, 0, func(t *testing.T, n *fakeNode) {
+		n.mu.Lock()
+		n.pushed = mbit / 2
+		n.mu.Unlock()
+		n.send(minReadings, 2, 1)
+		time.Sleep(probeAfter)
+		n.wantRoom(t, 1) // although the limit is below one stream
+		time.Sleep(10 * time.Second)
+		if limit, _ := n.rates(); limit != 0 {
+			t.Errorf("got the limit %d, want it forgotten", limit)
+		}
+	})
+}
+
+func TestFullLinkEndsProbe(t *testing.T) {
+	run(t, 0, func(t *testing.T, n *fakeNode) {
+		n.send(10, 30, 20)
+		n.send(5, 18, 20)
+		n.wantRoom(t, 18)
+		n.send(2, 18, 20)
+		n.wantRoom(t, 24)
+		for range 10 {
+			n.send(1, 21, 20)
+			n.wantRoom(t, 18)
+			n.send(3, 18, 20)
+			n.wantRoom(t, 18)
+		}
+	})
+}
+
+func TestDownloadsCountByClient(t *testing.T) {
+	run(t, 10*mbit, func(t *testing.T, n *fakeNode) {
+		clients := []string{"127.0.0.1", "192.0.2.1", "192.0.2.2", "2001:db8::"}
+		for i := range clients {
+			for range 10 {
+				for _, client := range clients[:i+1] {
+					n.CountDownload(netip.MustParseAddr(client), 100*mbit)
+				}
+				time.Sleep(time.Second)
+			}
+			n.wantRoom(t, int64(10-i))
+		}
+	})
+}
+
+func TestOnlyAnsweredOfferDisplaces(t *testing.T) {
+	run(t, mbit, func(t *testing.T, n *fakeNode) {
+		slow := n.offer(1).answer()
+		time.Sleep(staleAfter)
+		if n.offer(2).done(); slow.closed {
+			t.Fatal("an offer that failed has displaced a viewer")
+		}
+		late := n.offer(2)
+		slow.connected = true
+		if late.answer(); slow.closed || !late.closed {
+			t.Error("want only the viewer that has connected in the meantime to stay")
+		}
+		n.wantRoom(t, 0)
+	})
+}
+
+func TestRefusalsShareOneSearch(t *testing.T) {
+	run(t, mbit, func(t *testing.T, n *fakeNode) {
+		v, visits := n.offer(0), 0
+		v.event.Connected = func() bool { visits++; return false }
+		v.answer()
+		n.offer(1)
+		visits = 0
+		for host := range byte(200) {
+			if n.offer(host) != nil || visits > 0 {
+				t.Fatalf("offer %d: got %d visits, want a refusal without any", host, visits)
+			}
+		}
+	})
+}
+
+func TestRaiseCountsOnce(t *testing.T) {
+	run(t, 5*mbit, func(t *testing.T, n *fakeNode) {
+		joining, started := n.offer(1).answer().event.Labels, session.Labels{Value: 1}
+		for range 10 {
+			if n.Raise(joining, mbit, 2*mbit) != nil || n.Raise(started, mbit, 3*mbit) != nil || n.Raise(started, mbit, 5*mbit) == nil {
+				t.Fatal("want only the last one refused")
+			}
+		}
+		n.wantRoom(t, 1)
+		time.Sleep(maxSumAge) // the started one has paused again
+		n.wantRoom(t, 3)
 	})
 }

@@ -1,8 +1,6 @@
 package uplink
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
@@ -18,22 +16,33 @@ const (
 	relayHold = 6 * time.Second
 )
 
-// reservation holds a rate for a viewer from its admission until it starts, or for a new
-// relay link. Their number is limited by those of requests, unconnected sessions and nodes.
+var errNoRoom = problem.Newf("overloaded", "The node's link has no room for this stream (reason: egress). Retry after the time in Retry-After.")
+
+// reservation holds a rate for a viewer from its admission until it starts, for media that
+// resumes, or for a new relay link. Their number is limited by those of requests, sessions and nodes.
 type reservation struct {
-	rate    int64 // 0 once it is displaced
+	rate    int64
+	state   state
 	since   time.Time
-	isRelay bool
+	hold    time.Duration // after which it ends; 0 for a viewer that has not started
 	holder  fairshare.Holder
 	session *session.Event // nil until the offer is answered
 }
+
+type state int
+
+const (
+	held     state = iota
+	promised       // it displaces others if its offer is answered
+	displaced
+)
 
 type relayKey struct{ room, node string }
 
 // isUnused reports whether the reservation belongs to a viewer that has not connected.
 func (r *reservation) isUnused() bool {
 	switch {
-	case r.isRelay || r.rate == 0:
+	case r.hold > 0 || r.rate == 0 || r.state == displaced:
 		return false
 	case r.session == nil:
 		return true
@@ -47,28 +56,21 @@ func (r *reservation) isUnused() bool {
 // must be opened with the labels, whose Value identifies it. The caller calls done after it has
 // answered or refused the offer.
 func (l *Link) Reserve(labels session.Labels, holder fairshare.Holder, rate int64) (done func(), err error) {
-	if rate == 0 || !l.refresh() {
+	if !l.refresh() {
 		return func() {}, nil
 	}
 	r := &reservation{rate: rate, since: time.Now(), holder: holder}
 	l.mu.Lock()
-	displaced, fits := l.makeRoom(r)
-	wasOpen := l.refusedAt.IsZero()
+	if !l.admits(rate) {
+		r.state = promised
+	}
+	fits := r.state == held || l.canMakeRoom(r)
 	if fits {
 		l.add(labels.Value, r)
-	} else {
-		l.refused++
-		l.refusedAt, l.refusedRate = r.since, rate
 	}
 	l.mu.Unlock()
 	if !fits {
-		if wasOpen {
-			l.cfg.Log.Warn("offers refused for load", l.logAttrs()...)
-		}
-		return nil, problem.Newf("overloaded", "The node's link has no room for this stream (reason: egress). Retry after the time in Retry-After.")
-	}
-	for _, e := range displaced {
-		e.Close(session.CauseNoICE)
+		return nil, l.refuse(rate)
 	}
 	return func() {
 		l.mu.Lock()
@@ -79,43 +81,44 @@ func (l *Link) Reserve(labels session.Labels, holder fairshare.Holder, rate int6
 	}, nil
 }
 
-// makeRoom reports whether a new reservation fits, if need be in the place of unused ones that
-// are stale or whose callers hold more. It returns their sessions, which must be closed so that
-// they cannot connect later. The caller holds mu.
-func (l *Link) makeRoom(newcomer *reservation) (displaced []*session.Event, fits bool) {
-	if l.fits(newcomer.rate) {
-		return nil, true
+// refuse records a refusal and returns its error.
+func (l *Link) refuse(rate int64) error {
+	l.mu.Lock()
+	wasOpen := l.refusedAt.IsZero()
+	l.refused++
+	l.refusedAt, l.refusedRate = time.Now(), rate
+	l.mu.Unlock()
+	if wasOpen {
+		l.cfg.Log.Warn("offers refused for load", l.logAttrs()...)
 	}
-	var unused []*reservation
-	var shares fairshare.Shares
-	shares.Add(newcomer.holder)
-	for _, r := range l.reservations {
-		if r.isUnused() {
-			unused = append(unused, r)
-			shares.Add(r.holder)
-		}
+	return errNoRoom
+}
+
+// Raise admits a higher rate for the session with the labels, or returns the problem "overloaded".
+func (l *Link) Raise(labels session.Labels, from, to int64) error {
+	if !l.refresh() {
+		return nil
 	}
-	own := shares.Of(newcomer.holder)
-	unused = slices.DeleteFunc(unused, func(r *reservation) bool {
-		return newcomer.since.Sub(r.since) < staleAfter && shares.Of(r.holder) <= own
-	})
-	slices.SortFunc(unused, func(a, b *reservation) int {
-		return cmp.Or(shares.Of(b.holder)-shares.Of(a.holder), a.since.Compare(b.since))
-	})
-	needed := 0
-	for missing := newcomer.rate - l.spare(); missing > 0; needed++ {
-		if needed == len(unused) {
-			return nil, false
-		}
-		missing -= unused[needed].rate
+	l.mu.Lock()
+	r := l.reservations[labels.Value]
+	if r == nil {
+		r = &reservation{hold: maxSumAge}
 	}
-	for _, r := range unused[:needed] {
-		l.reserved -= r.rate
-		if r.rate = 0; r.session != nil {
-			displaced = append(displaced, r.session)
-		}
+	if r.hold > 0 { // it has started, so the sum has its old rate and will soon have the new one
+		r.since, to = time.Now(), to-from
 	}
-	return displaced, true
+	more := max(0, to-r.rate)
+	fits := l.admits(more)
+	if fits {
+		l.remove(labels.Value)
+		r.rate += more
+		l.add(labels.Value, r)
+	}
+	l.mu.Unlock()
+	if !fits {
+		return l.refuse(more)
+	}
+	return nil
 }
 
 // ReserveRelay reserves the rate for relaying a room to another node, and reports whether it fits.
@@ -126,37 +129,61 @@ func (l *Link) ReserveRelay(room, node string, rate int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := relayKey{room, node}
-	if l.reservations[key] == nil && l.fits(rate) {
-		l.add(key, &reservation{rate: rate, since: time.Now(), isRelay: true})
+	if l.reservations[key] == nil && l.admits(rate) {
+		l.add(key, &reservation{rate: rate, since: time.Now(), hold: relayHold})
 	}
 	return l.reservations[key] != nil
 }
 
-// OnSession ties a reservation to its session.
+// OnSession ties a reservation to its session. Only then does it displace others, so that an
+// offer that fails costs nobody a place.
 func (l *Link) OnSession(e session.Event) {
-	displaced := false
+	var closing []*session.Event
 	l.mu.Lock()
 	switch r := l.reservations[e.Labels.Value]; {
 	case r == nil:
 	case e.Type == session.Joined:
-		r.session, displaced = new(e), r.rate == 0
+		r.session = new(e)
+		if r.state == promised {
+			closing = l.makeRoom(r)
+		}
+		if r.state == displaced { // while its offer was being read
+			closing = append(closing, r.session)
+		}
 	case e.Type == session.Left:
 		l.remove(e.Labels.Value)
 	}
 	l.mu.Unlock()
-	if displaced { // while its offer was being read
-		e.Close(session.CauseNoICE)
+	for _, s := range closing {
+		s.Close(session.CauseNoICE)
 	}
 }
 
 func (l *Link) add(key any, r *reservation) {
 	l.reservations[key] = r
-	l.reserved += r.rate
-	l.limitBacklogs()
+	l.count(r, r.rate)
 }
 
 func (l *Link) remove(key any) {
-	l.reserved -= l.reservations[key].rate
-	delete(l.reservations, key)
-	l.limitBacklogs()
+	if r := l.reservations[key]; r != nil {
+		delete(l.reservations, key)
+		l.count(r, -r.rate)
+	}
+}
+
+func (l *Link) setState(r *reservation, to state) {
+	l.count(r, -r.rate)
+	r.state = to
+	l.count(r, r.rate)
+}
+
+// count accounts for a reservation that comes or goes.
+func (l *Link) count(r *reservation, change int64) {
+	if change != 0 {
+		l.hopeless = nil
+	}
+	if r.state == held {
+		l.reserved += change
+		l.limitBacklogs()
+	}
 }

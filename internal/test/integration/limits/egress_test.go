@@ -3,6 +3,7 @@ package limits_test
 import (
 	"maps"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -150,7 +151,8 @@ func TestEgressLimitsFastStart(t *testing.T) {
 func TestEgressCountsDestinationsAndHLS(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
-		n, platform := fixture.Start(t, withMaxEgress("400kbit"), fixture.WithDialLoopback, fixture.HLSWithoutFFmpeg), fixture.Start(t)
+		behindProxy := func(c *gateway.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }
+		n, platform := fixture.Start(t, behindProxy, withMaxEgress("400kbit"), fixture.WithDialLoopback, fixture.HLSWithoutFFmpeg), fixture.Start(t)
 		fixture.RequestOK(t, n.Node, "POST", "/v1/rooms", `{"name":"pushed"}`)
 		fixture.RequestOK(t, n.Node, "POST", "/v1/rooms", `{"name":"demo","hls":true}`)
 		fixture.RequestOK(t, n.Node, "PUT", "/v1/rooms/pushed/destinations/d", `{"url":"`+platform.LocalURL()+`/whip/live"}`)
@@ -163,6 +165,14 @@ func TestEgressCountsDestinationsAndHLS(t *testing.T) {
 			fixture.HLSOpen(t, n)
 		}
 		time.Sleep(time.Second)
+		wantEgress(t, n, streamRate) // loopback does not count
+		for range 500 {
+			for _, client := range []string{"192.0.2.1", "192.0.2.2"} {
+				fixture.HLSGet(t, n, "", fixture.HLSIndex, "X-Forwarded-For", client)
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+		wantEgress(t, n, streamRate+2*40_000)
 		r := n.Do(t, "POST", "/whep/demo", []string{"Content-Type", "application/sdp"}, "x")
 		if fixture.ProblemName(t, r) != "overloaded" || r.Header.Get("Sluice-Fallback") != "hls" {
 			t.Errorf("got %d with %v, want 503 and the fallback to HLS", r.StatusCode, r.Header)
@@ -200,5 +210,36 @@ func TestEgressOnNewEdge(t *testing.T) {
 		})
 		publishStream(t, nodes[0], "demo")
 		wantAdmitted(t, nodes[1], "/whep/demo", 10, 5)
+	})
+}
+
+func TestEgressKeepsBudgetOnOneNode(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 2, withMaxEgress(fiveStreams))
+		publishStream(t, nodes[0], "demo")
+		for i := range 5 {
+			if got := offerTogether(t, nodes[i%2], "/whep/demo?budget=0123456789abcdef", 1); len(got) != 1 || fixture.ServingNode(got[0]) != "n1" {
+				t.Errorf("offer %d: got %v, want a session on n1", i, got)
+			}
+		}
+	})
+}
+
+func TestEgressLimitsResumedMedia(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, withMaxEgress(fiveStreams))
+		publishStream(t, n, "demo")
+		got := map[int]int{}
+		for _, session := range offerTogether(t, n, "/whep/demo?audio=false&video=false", 8) {
+			_, id, _ := strings.Cut(session, "/s/")
+			got[n.Do(t, "POST", "/s/"+id+"/layer", []string{"Content-Type", "application/json"}, `{"audio":true,"video":true}`).StatusCode]++
+			time.Sleep(200 * time.Millisecond)
+		}
+		if want := map[int]int{http.StatusOK: 5, http.StatusServiceUnavailable: 3}; !maps.Equal(got, want) {
+			t.Errorf("got the statuses %v, want %v", got, want)
+		}
+		wantEgress(t, n, 5*streamRate)
 	})
 }
