@@ -25,30 +25,28 @@ type fakeNode struct {
 	traffic Traffic
 }
 
-func run(t *testing.T, limit int64, test func(*testing.T, *fakeNode)) {
+func startNode(t *testing.T, limit int64) *fakeNode {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		n := &fakeNode{}
-		n.Link = New(Config{
-			Limit: limit, Log: slog.New(slog.DiscardHandler),
-			Traffic: func() Traffic {
-				n.mu.Lock()
-				defer n.mu.Unlock()
-				return n.traffic
-			},
-			Rates: func(started map[string]bool) (int64, int64) {
-				n.mu.Lock()
-				defer n.mu.Unlock()
-				for _, id := range n.started {
-					started[id] = true
-				}
-				return int64(len(n.started)) * mbit, n.pushed
-			},
-		})
-		go n.Run(t.Context())
-		time.Sleep(sampleInterval / 2)
-		test(t, n)
+	n := &fakeNode{}
+	n.Link = New(Config{
+		Limit: limit, Log: slog.New(slog.DiscardHandler),
+		Traffic: func() Traffic {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			return n.traffic
+		},
+		Rates: func(started map[string]bool) (int64, int64) {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			for _, id := range n.started {
+				started[id] = true
+			}
+			return int64(len(n.started)) * mbit, n.pushed
+		},
 	})
+	go n.Run(t.Context())
+	time.Sleep(sampleInterval / 2)
+	return n
 }
 
 // send offers Mbit/s to a link for some seconds.
@@ -120,7 +118,8 @@ func (n *fakeNode) wantRoom(t *testing.T, want int64) {
 }
 
 func TestViewerCountsOnceInEveryState(t *testing.T) {
-	run(t, 5*mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 5*mbit)
 		n.wantRoom(t, 5)
 		v := n.offer(1)
 		n.wantRoom(t, 4)
@@ -143,7 +142,8 @@ func TestViewerCountsOnceInEveryState(t *testing.T) {
 func TestUnusedReservationsGiveWay(t *testing.T) {
 	for _, state := range []string{"slow body", "unconnected", "rtsp without play"} {
 		t.Run(state, func(t *testing.T) {
-			run(t, 3*mbit, func(t *testing.T, n *fakeNode) {
+			synctest.Test(t, func(t *testing.T) {
+				n := startNode(t, 3*mbit)
 				var held []*viewer
 				for range 3 {
 					v := n.offer(1)
@@ -180,7 +180,8 @@ func TestUnusedReservationsGiveWay(t *testing.T) {
 }
 
 func TestOtherTrafficAndRelays(t *testing.T) {
-	run(t, 5*mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 5*mbit)
 		for range 2 {
 			if !n.ReserveRelay("r", "n2", 3*mbit) || n.ReserveRelay("r", "n3", 3*mbit) {
 				t.Error("want room for the first node only")
@@ -200,7 +201,8 @@ func TestOtherTrafficAndRelays(t *testing.T) {
 }
 
 func TestBacklogsShareTheSpareRate(t *testing.T) {
-	run(t, 4*mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 4*mbit)
 		for range 2 {
 			if !n.AllowBacklog(2*mbit) || n.AllowBacklog(mbit) {
 				t.Error("want room for the first backlog only")
@@ -217,7 +219,8 @@ func TestBacklogsShareTheSpareRate(t *testing.T) {
 }
 
 func TestLearnedCapacity(t *testing.T) {
-	run(t, 0, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 0)
 		for range 5 { // bursts teach nothing
 			n.send(minReadings-1, 30, 20)
 			n.send(1, 5, 20)
@@ -242,14 +245,16 @@ func TestLearnedCapacity(t *testing.T) {
 		n.send(minReadings, 30, 1000)
 		n.wantRoom(t, 100)
 	})
-	run(t, 50*mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 50*mbit)
 		n.send(10, 30, 20)
 		n.wantRoom(t, 50)
 	})
 }
 
 func TestFalseLimitGoesAway(t *testing.T) {
-	run(t, 0, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 0)
 		n.mu.Lock()
 		n.pushed = mbit / 2
 		n.mu.Unlock()
@@ -264,7 +269,8 @@ func TestFalseLimitGoesAway(t *testing.T) {
 }
 
 func TestFullLinkEndsProbe(t *testing.T) {
-	run(t, 0, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 0)
 		n.send(10, 30, 20)
 		n.send(5, 18, 20)
 		n.wantRoom(t, 18)
@@ -280,7 +286,8 @@ func TestFullLinkEndsProbe(t *testing.T) {
 }
 
 func TestDownloadsCountByClient(t *testing.T) {
-	run(t, 10*mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 10*mbit)
 		clients := []string{"127.0.0.1", "192.0.2.1", "192.0.2.2", "2001:db8::"}
 		for i := range clients {
 			for range 10 {
@@ -295,7 +302,8 @@ func TestDownloadsCountByClient(t *testing.T) {
 }
 
 func TestOnlyAnsweredOfferDisplaces(t *testing.T) {
-	run(t, mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, mbit)
 		slow := n.offer(1).answer()
 		time.Sleep(staleAfter)
 		if n.offer(2).done(); slow.closed {
@@ -311,7 +319,8 @@ func TestOnlyAnsweredOfferDisplaces(t *testing.T) {
 }
 
 func TestRefusalsShareOneSearch(t *testing.T) {
-	run(t, mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, mbit)
 		v, visits := n.offer(0), 0
 		v.event.Connected = func() bool { visits++; return false }
 		v.answer()
@@ -326,7 +335,8 @@ func TestRefusalsShareOneSearch(t *testing.T) {
 }
 
 func TestRaiseCountsOnce(t *testing.T) {
-	run(t, 5*mbit, func(t *testing.T, n *fakeNode) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, 5*mbit)
 		joining, started := n.offer(1).answer().event.Labels, session.Labels{Value: 1}
 		for range 10 {
 			if n.Raise(joining, mbit, 2*mbit) != nil || n.Raise(started, mbit, 3*mbit) != nil || n.Raise(started, mbit, 5*mbit) == nil {
