@@ -17,7 +17,10 @@ import (
 
 func wantUsed(t *testing.T, m *memory, want int64) {
 	t.Helper()
-	if synctest.Wait(); m.used != want {
+	synctest.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.used != want {
 		t.Errorf("got %d bytes in use, want %d", m.used, want)
 	}
 }
