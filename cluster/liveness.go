@@ -17,7 +17,7 @@ type memberRegistry interface {
 	Self() Member
 	Members() []Member
 	Sync(ctx context.Context) error
-	register(ctx context.Context) error
+	rejoin(ctx context.Context)
 	reconcile(ctx context.Context)
 }
 
@@ -139,10 +139,7 @@ func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former strin
 		l.tracker.update(res)
 	}
 	if res.Dead && l.mayRejoin(ctx) {
-		l.log.Warn("this node was marked dead, rejoining")
-		if err := l.registry.register(ctx); err != nil && ctx.Err() == nil {
-			l.log.Warn("failed to rejoin, will retry", "err", err)
-		}
+		l.registry.rejoin(ctx)
 	}
 	return true
 }

@@ -27,7 +27,7 @@ func responseWith(loads map[string]Load) heartbeatResponse {
 	return heartbeatResponse{Loads: maps.Clone(loads), Voters: []string{"0"}, Regions: map[uint64]string{1: "eu"}}
 }
 
-// A node has the leader's table after each response, whatever it missed and whoever leads.
+// After each response, a node's table equals the leader's, even after lost responses and leader changes.
 func TestLoadTableConverges(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	var leaders [2]loadTable

@@ -123,6 +123,15 @@ func (n *Node) register(ctx context.Context) error {
 	}
 }
 
+// rejoin registers this node again after it was marked dead. After a failure, the next
+// heartbeat interval tries again.
+func (n *Node) rejoin(ctx context.Context) {
+	n.log.Warn("this node was marked dead, rejoining")
+	if err := n.register(ctx); err != nil && ctx.Err() == nil {
+		n.log.Warn("failed to rejoin, will retry", "err", err)
+	}
+}
+
 // setSelf stores m as this node's member record, unless a later incarnation is stored.
 func (n *Node) setSelf(m Member) {
 	for {

@@ -36,10 +36,7 @@ func (n *Node) reconcile(ctx context.Context) {
 	}
 	// The previous leader may have marked this node dead, which others learn from their heartbeats.
 	if m, _ := n.machine.member(n.name); m.State == Dead && m.Incarnation == n.Self().Incarnation {
-		n.log.Warn("this node was marked dead, rejoining")
-		if err := n.register(ctx); err != nil && ctx.Err() == nil {
-			n.log.Warn("failed to rejoin, will retry", "err", err)
-		}
+		n.rejoin(ctx)
 		return
 	}
 	members := n.Members()

@@ -16,7 +16,7 @@ type Latency string
 const (
 	LatencyAuto   Latency = "auto"   // the player decides, or the publisher's playout delay does
 	LatencyLowest Latency = "lowest" // each frame is shown as soon as it is decoded
-	LatencySmooth Latency = "smooth" // the player buffers enough for 200 ms of jitter
+	LatencySmooth Latency = "smooth" // the player keeps a longer buffer against jitter
 )
 
 const (

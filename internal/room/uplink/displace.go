@@ -20,7 +20,7 @@ type refusal struct {
 	rate   int64
 }
 
-// yielding returns the reservations that give way to a newcomer, and everybody's shares.
+// yielding returns the reservations that a new one may displace, and the share of each caller.
 func (l *Link) yielding(newcomer *reservation) (unused []*reservation, shares fairshare.Shares) {
 	shares.Add(newcomer.holder)
 	for _, r := range l.reservations {

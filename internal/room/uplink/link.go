@@ -156,7 +156,7 @@ func (l *Link) fits(rate int64) bool {
 	return l.limit == 0 || rate <= l.spare() || l.cfg.Limit == 0 && l.playing+l.reserved == 0
 }
 
-// admits is fits for a rate that somebody is asking for. The caller holds mu.
+// admits is like fits, but also records that a request reached the limit. The caller holds mu.
 func (l *Link) admits(rate int64) bool {
 	if rate == 0 || l.fits(rate) {
 		return true
