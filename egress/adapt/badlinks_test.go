@@ -68,7 +68,7 @@ func playTrace(t *testing.T, trace []gatewaytest.Stretch, options ...func(*viewe
 // It must reach 95 % of the best one's score. The controller was not tuned on the seeds from 5000.
 func TestBadLinks(t *testing.T) {
 	// These links stay for 20 s or more near the rate of the middle layer, and reach only this share.
-	misses := map[uint64]float64{15: 0.94, 5070: 0.94, 5078: 0.92, 5091: 0.89}
+	misses := map[uint64]float64{15: 0.94, 5078: 0.92, 5091: 0.89}
 	for _, first := range []uint64{0, 1000, 5000, 5050}[:long(1, 4)] {
 		t.Run(fmt.Sprint("from seed ", first), func(t *testing.T) {
 			traces, better, near, most := long(3, 50), 0, 0, 0
@@ -90,6 +90,9 @@ func TestBadLinks(t *testing.T) {
 					first+i, got, seen.Layers(), len(seen.audio), best, bestAudio, carried)
 				if want := cmp.Or(misses[first+i], 0.95); got < want*best {
 					t.Errorf("trace %d: got %.3f of the best fixed layer, want %.2f", first+i, got/best, want)
+				}
+				if first < 5000 && got < 0.95*carried {
+					t.Errorf("trace %d: want 95%% of the best layer that does not overload the link", first+i)
 				}
 				if got >= best {
 					better++
