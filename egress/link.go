@@ -128,6 +128,7 @@ func (l *link) feedback(f transportFeedback) (r linkReport, ok, resync bool) {
 		}
 	})
 	t.Lost += int64(r.lost)
+	t.Jitter = l.log.reordering.jitter()
 	return r, ok, ok && known && r.lost >= burstLoss && l.log.lastArrival-before > outage
 }
 

@@ -23,19 +23,23 @@ type sendLog struct {
 	latest  time.Duration // send time of the newest packet, since start
 	next    uint16        // after the newest number sent
 	count   int           // entries in use
+	// unsettled is how many of the newest entries may still arrive out of order.
+	unsettled int
 
 	// State from the reports so far. Arrival times are on the viewer's clock.
 	base        time.Duration // minimum one-way delay
 	hasBase     bool
 	reference   int32 // reference time of the first report
 	lastArrival time.Duration
+	reordering  reordering
 }
 
 // sentPacket is an entry of a sendLog.
 type sentPacket struct {
-	at    uint32 // low bits of the microseconds since sendLog.start
-	size  uint16
-	acked bool // the viewer has reported it as received
+	at      uint32 // low bits of the microseconds since sendLog.start
+	size    uint16
+	acked   bool // the viewer has reported it as received
+	missing bool // it has reported it as not received, perhaps too early
 }
 
 // sent records a packet. Sequence numbers must be consecutive.
@@ -49,6 +53,7 @@ func (l *sendLog) sent(seq uint16, size int, now time.Time) {
 		l.grow(seq)
 	}
 	l.count = min(l.count+1, len(l.entries))
+	l.unsettled = min(l.unsettled+1, l.count)
 	*l.entry(seq) = sentPacket{at: uint32(l.latest.Microseconds()), size: uint16(size)}
 }
 
@@ -89,8 +94,8 @@ func (l *sendLog) find(seq uint16) *sentPacket {
 }
 
 // countUnacked returns how many of the n sequence numbers from seq were sent and not
-// acknowledged. It skips ranges that were never sent, of which a datagram can list
-// millions.
+// acknowledged, and marks them as missing. It skips ranges that were never sent, of which a
+// datagram can list millions.
 func (l *sendLog) countUnacked(seq uint16, n int) (count int) {
 	for n > 0 {
 		if e := l.find(seq); e == nil {
@@ -101,6 +106,7 @@ func (l *sendLog) countUnacked(seq uint16, n int) (count int) {
 			seq, n = seq+uint16(gap), n-gap
 			continue
 		} else if !e.acked {
+			e.missing = true
 			count++
 		}
 		seq, n = seq+1, n-1
@@ -157,6 +163,11 @@ func (l *sendLog) process(f transportFeedback, arrived func(sent, arrival time.D
 		newest = max(newest, at)
 		l.lastArrival = max(l.lastArrival, arrival)
 	})
+	l.reordering.update(&f, l.latest)
+	jitter := l.reordering.jitter()
+	if overdue := l.settle(newest - jitter); jitter > 0 {
+		r.lost = overdue
+	}
 	if r.received == 0 {
 		return r, false
 	}
@@ -164,7 +175,7 @@ func (l *sendLog) process(f transportFeedback, arrived func(sent, arrival time.D
 	for _, d := range delays[:min(r.received, delaySamples)] {
 		minDelay = min(minDelay, d)
 	}
-	r.queued = minDelay - l.base
+	r.queued = max(0, minDelay-l.base-jitter/2)
 	if span := l.lastArrival - start; span >= 5*time.Millisecond {
 		r.acknowledged = float64(bytes-first) * 8 / span.Seconds()
 	}

@@ -83,7 +83,8 @@ func (e *estimator) observe(t *Transport, now time.Duration, sending int64) limi
 		e.bases, e.baseAt = [2]time.Duration{t.All.Delay, e.bases[0]}, now
 	}
 	e.bases[0] = min(e.bases[0], t.All.Delay)
-	e.queue = t.All.Delay - min(e.bases[0], e.bases[1])
+	// The fastest packet of a report rarely has more than half of the jitter.
+	e.queue = max(0, t.All.Delay-min(e.bases[0], e.bases[1])-t.Jitter/2)
 
 	byLoss := e.detectLoss(t)
 	if byDelay := e.detectQueue(t.All.Delay, first, sending); byDelay.cause != "" {

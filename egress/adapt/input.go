@@ -45,6 +45,8 @@ type Transport struct {
 	All   Span  `json:"all"`
 	Probe Span  `json:"probe,omitzero"` // the packets of All that were sent during the last Probe
 	Lost  int64 `json:"lost,omitempty"` // packets
+	// Jitter is by how much packets have recently overtaken each other.
+	Jitter time.Duration `json:"jitter,omitempty"`
 }
 
 // Span summarizes a set of received packets. Arrival times are on the viewer's clock.

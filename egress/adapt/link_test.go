@@ -75,6 +75,7 @@ func TestNoFalseAlarm(t *testing.T) {
 		"bursts of loss": {Delay: 25 * ms, BurstEnter: 0.0006, BurstLeave: 0.03},
 		"a longer route": {Delay: 175 * ms, Loss: 0.05},
 		"jitter":         {Delay: 45 * ms, Jitter: 20 * ms},
+		"heavy jitter":   {Delay: 125 * ms, Jitter: 100 * ms},
 		"just enough":    constrained(2900),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,6 +86,22 @@ func TestNoFalseAlarm(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJitterHidesNeitherCongestionNorRecovery(t *testing.T) {
+	jittery := func(kbps int) gatewaytest.Impairment {
+		link := constrained(kbps)
+		link.Delay, link.Jitter = 125*ms, 100*ms
+		return link
+	}
+	simulate(t, simulcast(), func(w *simulation) {
+		v := w.addViewer(jittery(0))
+		v.watch(3 * second)
+		for _, step := range []struct{ kbps, layer int }{{1000, middle}, {0, high}} {
+			v.watchOver(jittery(step.kbps), 15*second)
+			w.want(fmt.Sprint(step.kbps, " kbit/s"), v.watch(10*second), second, second, step.layer)
+		}
+	})
 }
 
 func TestRetransmissionsAreDoubledOnLossyLink(t *testing.T) {

@@ -32,7 +32,8 @@ type prober struct {
 	probe   Probe // zero if no series is running
 	target  int64 // the rate that arrives if the link has the capacity
 	arrived Span
-	proven  int64 // the highest rate received in this series
+	proven  int64         // the highest rate received in this series
+	jitter  time.Duration // the highest Transport.Jitter in this series
 
 	hold time.Duration
 	next time.Duration // earliest start of the next series
@@ -60,11 +61,12 @@ const (
 func (p *prober) observe(in *Input) outcome {
 	s := &p.arrived
 	s.join(&in.Transport.Probe)
+	p.jitter = max(p.jitter, in.Transport.Jitter)
 	spacing := time.Duration(300 * 8e9 / p.probe.Rate) // between padding packets; the last is sent before the probe ends
-	if in.Transport.All.LastSent < p.probe.To-spacing-10*time.Millisecond && in.Now < p.probe.To+probeWait {
+	if in.Transport.All.LastSent < p.probe.To+p.jitter-spacing-10*time.Millisecond && in.Now < p.probe.To+probeWait {
 		return pending
 	}
-	sending, arriving := s.LastSent-s.FirstSent, s.LastArrived-s.FirstArrived
+	sending, arriving := s.LastSent-s.FirstSent, s.LastArrived-s.FirstArrived-p.jitter
 	rate := rateOf(s.Bytes-s.FirstBytes, max(sending, arriving, probeTime*3/4))
 	if arriving-sending >= queueGrowth*3/2 {
 		p.proven = rate
