@@ -19,11 +19,19 @@ type reordering struct {
 // update adds the arrival times of a report.
 func (r *reordering) update(f *transportFeedback, now time.Duration) {
 	r.depth, r.at = max(0, r.depth-(now-r.at)/reorderingDecay), now
-	latest := -time.Hour
+	previous, latest := -time.Hour, -time.Hour
+	var depth time.Duration
+	var overtaken int
 	f.each(func(uint16, int) {}, func(_ uint16, arrival time.Duration) {
-		latest = max(latest, arrival)
-		r.depth = max(r.depth, min(latest-arrival, maxReordering))
+		if previous-arrival >= minReordering {
+			overtaken++
+		}
+		previous, latest = arrival, max(latest, arrival)
+		depth = max(depth, latest-arrival)
 	})
+	if overtaken > 1 { // a single late packet says nothing about the others
+		r.depth = max(r.depth, min(depth, maxReordering))
+	}
 }
 
 // jitter returns the recent depth, or 0 if the link keeps the order.

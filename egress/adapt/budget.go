@@ -197,7 +197,7 @@ func (b *Budget) continueProbing(in *Input) (changed bool) {
 	// The first packet may have waited behind another member's frame, so the queue's growth
 	// is measured from the least delayed one.
 	s := &p.arrived
-	growth, lasted := s.LastArrived-s.LastSent-s.Delay, max(s.LastSent-s.FirstSent, probeTime*3/4)
+	growth, lasted := max(0, s.LastArrived-s.LastSent-s.Delay-p.jitter), max(s.LastSent-s.FirstSent, probeTime*3/4)
 	delivered := min(p.target, rateOf(s.Bytes-s.FirstBytes, lasted+growth))
 	total := b.others + p.target
 	if growth >= queueGrowth*3/2 {

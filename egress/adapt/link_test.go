@@ -76,6 +76,7 @@ func TestNoFalseAlarm(t *testing.T) {
 		"a longer route": {Delay: 175 * ms, Loss: 0.05},
 		"jitter":         {Delay: 45 * ms, Jitter: 20 * ms},
 		"heavy jitter":   {Delay: 125 * ms, Jitter: 100 * ms},
+		"stalls":         {Delay: 25 * ms, Stall: 200 * ms},
 		"just enough":    constrained(2900),
 	} {
 		t.Run(name, func(t *testing.T) {

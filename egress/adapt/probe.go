@@ -29,11 +29,12 @@ const (
 
 // prober measures a link's capacity with a series of probes.
 type prober struct {
-	probe   Probe // zero if no series is running
-	target  int64 // the rate that arrives if the link has the capacity
-	arrived Span
-	proven  int64         // the highest rate received in this series
-	jitter  time.Duration // the highest Transport.Jitter in this series
+	probe    Probe // zero if no series is running
+	target   int64 // the rate that arrives if the link has the capacity
+	arrived  Span
+	complete time.Duration // when no more feedback is expected
+	proven   int64         // the highest rate received in this series
+	jitter   time.Duration // the highest Transport.Jitter in this series
 
 	hold time.Duration
 	next time.Duration // earliest start of the next series
@@ -44,6 +45,7 @@ type prober struct {
 func (p *prober) start(now time.Duration, target, loss int64) {
 	p.target, p.arrived = min(max(target, minProbe), maxProbe), Span{}
 	p.probe = Probe{now, now + probeTime, p.target * 1000 / (1000 - loss)}
+	p.complete = p.probe.To + probeWait
 }
 
 // outcome is the result of a probe.
@@ -63,7 +65,10 @@ func (p *prober) observe(in *Input) outcome {
 	s.join(&in.Transport.Probe)
 	p.jitter = max(p.jitter, in.Transport.Jitter)
 	spacing := time.Duration(300 * 8e9 / p.probe.Rate) // between padding packets; the last is sent before the probe ends
-	if in.Transport.All.LastSent < p.probe.To+p.jitter-spacing-10*time.Millisecond && in.Now < p.probe.To+probeWait {
+	if in.Transport.All.LastSent >= p.probe.To-spacing-10*time.Millisecond {
+		p.complete = min(p.complete, in.Now+p.jitter) // overtaken packets follow
+	}
+	if in.Now < p.complete {
 		return pending
 	}
 	sending, arriving := s.LastSent-s.FirstSent, s.LastArrived-s.FirstArrived-p.jitter

@@ -12,6 +12,7 @@ import (
 type Impairment struct {
 	Delay  time.Duration
 	Jitter time.Duration // uniform within plus or minus this; reorders packets
+	Stall  time.Duration // packets leave in bursts, in order, at random intervals of up to this
 
 	Loss      float64 // probability that a packet is lost, 0 to 1
 	Duplicate float64 // probability that a packet is duplicated, 0 to 1
@@ -57,6 +58,7 @@ type Direction struct {
 	rng     *rand.Rand
 	inBurst bool
 	idleAt  time.Time // when the rate limiter will have sent its queue
+	burstAt time.Time // when the current stall ends
 	queue   packetQueue
 	seq     uint64
 	counts  Counts
@@ -164,6 +166,12 @@ func (d *Direction) schedule(n int, now time.Time) (Fate, time.Time) {
 		}
 		d.idleAt = d.idleAt.Add(time.Duration(float64((n+i.Overhead)*8) / float64(i.Rate) * float64(time.Second)))
 		at = d.idleAt
+	}
+	if i.Stall > 0 {
+		if d.burstAt.Before(at) {
+			d.burstAt = at.Add(time.Duration(d.rng.Int64N(int64(i.Stall))))
+		}
+		at = d.burstAt
 	}
 	at = at.Add(i.Delay)
 	if i.Jitter > 0 {
