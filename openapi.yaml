@@ -81,7 +81,7 @@ paths:
             Cache-Control: { schema: { type: string } }
             Sluice-Access: &access { schema: { type: string, const: public }, description: The viewer was admitted only because the room is public. }
             Sluice-Fallback: &fallback { schema: { type: string, const: hls }, description: "For an authorized viewer: the room also offers HLS." }
-            Sluice-Latency: { schema: { type: string }, description: "For a viewer whose latency is not `auto`: that value and the jitter buffer target in milliseconds, as in `smooth;buffer=400`." }
+            Sluice-Latency: { schema: { type: string }, description: "For a viewer whose latency is not `auto`: that value and the jitter buffer target in milliseconds, as in `smooth;buffer=600`." }
             Sluice-Encryption: &encryption { schema: { type: string, const: sframe }, description: "For an authorized client: the room is end-to-end encrypted, and its frames need the key." }
             Link: { schema: { type: string }, description: "One line per ICE server (`rel=\"ice-server\"`) and per session extension (events, and layer selection for viewers)." }
           content:

@@ -43,9 +43,11 @@ type catchup struct {
 
 	keyTS  uint32 // timestamp of the backlog's keyframe
 	replay bool   // the stream has sent that keyframe before
-	// keepsTimeline is set if the viewer is already playing. Timestamps must then follow the
-	// capture times, even across skipped frames.
+	// keepsTimeline is set if the viewer is already playing or its start is retimed. Timestamps
+	// must then follow the capture times, even across skipped frames.
 	keepsTimeline bool
+	retimes       bool // see Stream.RetimeStart
+	schedule      schedule
 
 	jumpTo          uint64 // sequence number of the keyframe to skip to; 0 if none
 	sentTS          uint32 // timestamp of the packet sent last
@@ -71,6 +73,9 @@ func newCatchup(s *Stream, backlog []*Packet) *catchup {
 		pacing:          s.kind == "video",
 	}
 	c.keepsTimeline = s.sent && !c.replay && time.Since(s.viewer.stats.FirstVideo) >= playingAfter
+	if s.retimesStart && !c.keepsTimeline && c.clockRate > 0 {
+		c.retimes, c.keepsTimeline = true, true
+	}
 	switch l := s.adaptedLink(); {
 	case !c.pacing || !s.usesTransportCC(s.current):
 	case l != nil:
@@ -102,7 +107,7 @@ func (c *catchup) push(p *Packet) bool {
 	if c.len() >= c.limit || c.bytes+len(p.Payload) > maxWaitingBytes {
 		return false
 	}
-	if p.Key && c.ahead(p) > skipThreshold {
+	if p.Key && c.ahead(p) > skipThreshold && !time.Now().Before(c.schedule.to) {
 		c.skipTo(p)
 	} else {
 		c.queue = append(c.queue, p)
@@ -217,7 +222,7 @@ func (s *Stream) pace(out *batch, now time.Time) (active bool) {
 func (s *Stream) catchUp(out *batch, now time.Time) {
 	c, linkRate := s.catchup, s.adaptedLink().pacingRate()
 	c.fill(now, linkRate)
-	for c.len() > 0 && (c.credit > 0 || !c.pacing) {
+	for c.len() > 0 && (c.credit > 0 || !c.pacing) && c.isDue(now) {
 		p := c.pop()
 		if c.jumpTo != 0 && p.Seq == c.jumpTo {
 			c.jumpTo = 0

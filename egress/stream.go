@@ -71,6 +71,8 @@ type Stream struct {
 	ids          extensionIDs
 	playoutDelay uint32 // see header
 
+	retimesStart bool // see RetimeStart; guarded by Viewer.mu
+
 	// Guarded by Viewer.mu.
 	current     *binding
 	waitKey     bool     // drop packets until a keyframe

@@ -73,7 +73,8 @@ func (b *binding) mapping() timeMapping { return timeMapping{b.times, 0, b.forma
 //
 // A stream's first binding keeps the publisher's timestamps on every node, so a client
 // that moves between sessions can match their frames. This satisfies RFC 3550 section
-// 5.1, because the publisher's initial timestamp is random.
+// 5.1, because the publisher's initial timestamp is random. RetimeStart makes an exception
+// for the backlog.
 func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 	b := s.current
 	b.open, b.first = true, p.Seq
@@ -88,23 +89,27 @@ func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 		isLayer := s.kind == "video" && b.times.timeline == s.lastMapping.times.timeline
 		if ok && isLayer && elapsed < maxStep && (s.catchup == nil || s.catchup.keepsTimeline) {
 			b.continueTimeline(p, s.last, elapsed)
+			s.catchup.retime(b, p, now)
 		} else {
 			b.offset = s.last + s.timestampStep(elapsed, b.format.ClockRate) - p.Timestamp
 		}
+	} else {
+		s.catchup.retime(b, p, now)
 	}
 	b.shift = s.lastIDs.shiftFor(p)
 	s.sendReport(out, b, b.times.clock, now)
 }
 
 // overlap describes the first frames of a binding, if they were captured before the last
-// frame of the previous one. It is zero otherwise.
+// frame of the previous one or are retimed. It is zero otherwise.
 type overlap struct {
 	first uint32 // incoming timestamp of the first frame
 	ticks int32  // how far that frame is moved forward
+	speed int32  // how many times faster than real time the frames are played
 }
 
 const (
-	// overlapSpeed is how many times faster than real time overlapping frames are played.
+	// overlapSpeed is the speed of frames that the viewer has seen in another layer.
 	overlapSpeed = 32
 	// maxOverlapPackets exceeds the packets of any overlap. Timestamps may wrap after it.
 	maxOverlapPackets = 1 << 16
@@ -119,7 +124,7 @@ const (
 func (b *binding) continueTimeline(p *Packet, last uint32, elapsed time.Duration) {
 	ticks := int64(math.Round(elapsed.Seconds() * float64(b.format.ClockRate)))
 	b.offset = last + uint32(ticks) - p.Timestamp
-	b.overlap = overlap{p.Timestamp, int32(max(0, 1-ticks))}
+	b.overlap = overlap{p.Timestamp, int32(max(0, 1-ticks)), overlapSpeed}
 }
 
 // timestamp returns the outgoing timestamp of a packet.
@@ -128,7 +133,7 @@ func (b *binding) timestamp(p *Packet) uint32 {
 	// since is slightly negative for a reordered frame, and far below that after a wrap.
 	since := int64(int32(p.Timestamp - o.first))
 	if o.ticks > 0 && p.Seq-b.first < maxOverlapPackets && since > -int64(b.format.ClockRate) {
-		return b.offset + o.first + uint32(max(since, int64(o.ticks)+since/overlapSpeed))
+		return b.offset + o.first + uint32(max(since, int64(o.ticks)+since/int64(o.speed)))
 	}
 	return b.offset + p.Timestamp
 }

@@ -141,6 +141,7 @@ func (e *Endpoint) open(
 	defer close(opened)
 	v := newViewer(video)
 	v.budget, v.speakers, v.latency = req.query.budget, req.query.speakers, req.query.latency
+	v.smooth = req.latency == LatencySmooth
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
 		Session: session.PublicID(setup.ID),
 		Ended: func() {
@@ -177,7 +178,7 @@ func (e *Endpoint) open(
 	setup.Connected = func(media *egress.Viewer, sections []session.ViewerSection) {
 		v.connected(media)
 		profile.connected(media, sections)
-		req.latency.apply(media.Stream("video"))
+		req.latency.apply(media.Stream("video"), req.query.resumed)
 		sub.Start(sink("audio", media, sections), sink("video", media, sections))
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return profile.diagnose(sub, now) }

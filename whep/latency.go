@@ -21,8 +21,9 @@ const (
 
 const (
 	latencyParameter = "latency"
-	// smoothBuffer covers 200 ms of jitter, for a packet and for its retransmission.
-	smoothBuffer = 400 * time.Millisecond
+	// smoothBuffer covers 200 ms of jitter, for a packet and for its retransmission, and the
+	// error that jitter causes in the browser's estimate of when a frame should arrive.
+	smoothBuffer = 600 * time.Millisecond
 	// maxSmoothBuffer is libwebrtc's own limit. A lower one would override its lip sync.
 	maxSmoothBuffer = 10 * time.Second
 )
@@ -57,8 +58,12 @@ func (l Latency) setHeader(h http.Header) {
 	}
 }
 
-// apply sets the playout delay of a viewer's video stream, which may be nil.
-func (l Latency) apply(video *egress.Stream) {
+// apply sets up a viewer's video stream, which may be nil. A resumed session keeps the publisher's
+// timestamps, by which the player finds the frame that its old session shows.
+func (l Latency) apply(video *egress.Stream, resumed bool) {
+	if l == LatencySmooth && video != nil && !resumed {
+		video.RetimeStart()
+	}
 	if least, most, ok := l.playoutDelay(); ok && video != nil {
 		video.SetPlayoutDelay(least, most)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestLatency(t *testing.T) {
-	const lowest, smooth, budget = "000000", "0283e8", "budget=0123456789abcdef"
+	const lowest, smooth, budget = "000000", "03c3e8", "budget=0123456789abcdef"
 	n := newNode(t)
 	n.endpoint.RoomLatency = func(string) whep.Latency { return whep.LatencySmooth }
 	n.publish(t)
@@ -36,6 +36,9 @@ func TestLatency(t *testing.T) {
 		}
 		if _, next, _ := n.endpoint.Target(path.Base(s.Location())); got != want.extension || next.Get("latency") != want.afterMove {
 			t.Errorf("?%s: got the playout delay %q and the query %v for a move, want %+v", query, got, next, want)
+		}
+		if state := n.endpoint.Resume(path.Base(s.Location())); (state != "") != (got == smooth) {
+			t.Errorf("?%s: got %q to resume with, want a value only if it is smooth", query, state)
 		}
 	}
 }

@@ -31,13 +31,14 @@ const (
 
 var budgetKey = regexp.MustCompile(`^[A-Za-z0-9_-]{16,64}$`)
 
-// offerQuery holds the query parameters of a POST, apart from ResumeParameter.
+// offerQuery holds the query parameters of a POST, apart from the value of ResumeParameter.
 type offerQuery struct {
 	budget   string
 	speakers bool
 	steering sfu.Steering
 	hint     sfu.Selection
 	latency  Latency // "" leaves it to the room
+	resumed  bool    // the session replaces another
 }
 
 // parseOfferQuery parses the query of an offer for a publication, or for the program if
@@ -60,7 +61,7 @@ func parseOfferQuery(values url.Values, publication string) (q offerQuery, err e
 		return value == "false"
 	}
 	q = offerQuery{
-		budget: values.Get(BudgetParameter), speakers: values.Get(FollowParameter) == FollowSpeakers,
+		budget: values.Get(BudgetParameter), speakers: values.Get(FollowParameter) == FollowSpeakers, resumed: values.Has(ResumeParameter),
 		steering: sfu.Steering{NoAudio: isFalse("audio"), NoVideo: isFalse("video"), Priority: number("priority", adapt.MaxPriority)},
 		hint:     sfu.Selection{MaxWidth: number("maxWidth", 1<<16-1), MaxHeight: number("maxHeight", 1<<16-1)},
 	}

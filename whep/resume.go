@@ -30,13 +30,17 @@ type resumeState struct {
 
 // Resume returns a URL-safe value for ResumeParameter, with which a new session on any
 // node starts with the layer, selection and bandwidth estimate of the session id. It
-// returns "" if there is no such viewer, or if the viewer would start with them anyway.
+// returns "" if there is no such viewer, or if the viewer would start the same way without it.
 func (e *Endpoint) Resume(id string) string {
 	v, err := e.viewers.Find(id)
 	if err != nil {
 		return ""
 	}
-	return formatResume(v.sub.Resume())
+	state := formatResume(v.sub.Resume())
+	if state == "" && v.smooth { // see Latency.apply
+		return base64.RawURLEncoding.EncodeToString([]byte("{}"))
+	}
+	return state
 }
 
 func formatResume(r sfu.Resume) string {

@@ -20,6 +20,8 @@ type viewer struct {
 	speakers bool
 	latency  Latency
 
+	smooth bool // by the query or by the room's setting
+
 	// steerMu is held from the admission of a steering request until it is applied.
 	steerMu sync.Mutex
 	// emitMu is held while layers are looked up and emitted. It is taken before mu.

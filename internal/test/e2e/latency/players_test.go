@@ -21,7 +21,7 @@ func TestE2EPlayers(t *testing.T) {
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 
 	page := harness.Page{Page: browser.Open(node.URL+"/play/show?stats=1", gatewaytest.PageOptions{Omit: "playout-delay"})}
-	page.Until(`/Latency settingsmoothReceipt to display[34]\d\d\sms/.test(q('#stats-rows').textContent)`)
+	page.Until(`/Latency settingsmoothReceipt to display[56]\d\d\sms/.test(q('#stats-rows').textContent)`)
 	page.SaveScreenshot("latency-statistics")
 	page.Close()
 
@@ -31,7 +31,7 @@ func TestE2EPlayers(t *testing.T) {
 	page.Visit(site.URL) // the element on another origin
 	page.Run(fmt.Sprintf(`(await import('%s/client/v1/player.js'), document.body.innerHTML = '<sluice-player room="show">')`, node.URL), nil)
 	const targets, delay = `JSON.stringify(__probe.connections.at(-1)?.getReceivers().map((r) => r.jitterBufferTarget))`, `q('sluice-player').player.displayDelayMs`
-	page.Until(targets + ` === '[400,400]' && ` + delay + ` > 300`)
+	page.Until(targets + ` === '[600,600]' && ` + delay + ` > 500`)
 	for latency, want := range map[string]string{"lowest": "[0,0]", "auto": "[null,null]"} {
 		page.Run(fmt.Sprintf(`q('sluice-player').setAttribute('latency', %q)`, latency), nil)
 		page.Until(fmt.Sprintf(`%s === %q && (%s ?? Infinity) < 200`, targets, want, delay))
@@ -60,7 +60,7 @@ func wantBuffer(t *testing.T, page *gatewaytest.Page, long bool) {
 	a, b := before.In("video"), after.In("video")
 	got := 1000 * (b.JitterBufferDelay - a.JitterBufferDelay) / (b.JitterBufferEmittedCount - a.JitterBufferEmittedCount)
 	t.Logf("%s: a buffer of %.0f ms", page.URL, got)
-	if long && got < 250 || !long && got > 10 {
+	if long && got < 400 || !long && got > 10 {
 		t.Errorf("%s: got a buffer of %.0f ms, want long=%t", page.URL, got, long)
 	}
 }

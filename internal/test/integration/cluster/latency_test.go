@@ -21,7 +21,7 @@ func TestLatencyOnAnEdge(t *testing.T) {
 		owner.CreateRoom(t, key, `{"name":"demo","wait":true}`)
 		fixture.WantServedBy(t, owner, "/whep/demo?region=of-n1", viewer, "n1")
 		for _, step := range []struct{ set, shown, query, want string }{
-			{`"smooth"`, "smooth", "", "smooth;buffer=400"},
+			{`"smooth"`, "smooth", "", "smooth;buffer=600"},
 			{`"smooth"`, "smooth", "&latency=auto", ""},
 			{`null`, "auto", "&latency=lowest", "lowest;buffer=0"},
 			{`"lowest"`, "lowest", "", "lowest;buffer=0"},
