@@ -34,7 +34,7 @@ type Socket interface {
 // One goroutine may read; any number may write.
 type Conn struct {
 	Socket
-	UDPConn *net.UDPConn // the same socket; nil if it is simulated
+	UDPConn *net.UDPConn // the same socket, until Coalesce; nil if it is simulated
 	control []byte       // control data of the datagram being read; nil if local addresses are not reported
 	queues  bool         // datagrams wait while the send buffer is full
 	shared  SharedDrops[netip.AddrPort]

@@ -26,11 +26,12 @@ type slot struct {
 
 // batch reads a socket with recvmmsg(2).
 type batch struct {
-	raw     syscall.RawConn
-	headers []mmsghdr
-	slots   []slot
-	filled  int // slots that the last call filled
-	next    int // the first of them that has not been handled
+	wait     func() error // calls drain until it returns true
+	headers  []mmsghdr
+	slots    []slot
+	filled   int  // slots that the last call filled
+	next     int  // the first of them that has not been handled
+	received uint // datagrams so far
 
 	// The state of a call of read.
 	handle   Handler
@@ -40,7 +41,12 @@ type batch struct {
 }
 
 func newBatch(c *Conn, size int) *batch {
-	b := &batch{raw: c.sender.raw, headers: make([]mmsghdr, size), slots: make([]slot, size)}
+	b := &batch{headers: make([]mmsghdr, size), slots: make([]slot, size)}
+	drain := b.drain
+	b.wait = func() error { return c.sender.raw.Read(drain) }
+	if s, ok := c.Socket.(*coalescer); ok {
+		b.wait = func() error { return s.wait(b) }
+	}
 	for i := range b.slots {
 		s, h := &b.slots[i], &b.headers[i].header
 		s.part.Base = &s.buffer[0]
@@ -58,8 +64,8 @@ func newBatch(c *Conn, size int) *batch {
 func (b *batch) read(handle Handler, onActive func(bool)) error {
 	b.handle, b.onActive, b.errno = handle, onActive, 0
 	b.deliver() // the rest of the batch in which the previous call stopped
-	for drain := b.drain; !b.stopped; {
-		switch err := b.raw.Read(drain); {
+	for !b.stopped {
+		switch err := b.wait(); {
 		case err != nil:
 			return err
 		case b.errno == unix.ENOSYS || b.errno == unix.EPERM:
@@ -138,6 +144,7 @@ func (b *batch) receive(fd uintptr, flooded bool) (errno syscall.Errno) {
 	}
 	if b.filled, b.next = 0, 0; errno == 0 {
 		b.filled = int(n)
+		b.received += uint(n)
 	}
 	return errno
 }

@@ -10,3 +10,6 @@ type batch struct{}
 func newBatch(*Conn, int) *batch { return nil }
 
 func (*batch) read(Handler, func(bool)) error { return errors.ErrUnsupported }
+
+// Coalesce does nothing, because it needs reading in batches.
+func (*Conn) Coalesce() error { return nil }

@@ -25,24 +25,34 @@ type SendOnly struct {
 // NewSendOnly takes over the socket of c. It closes c, even on error.
 func NewSendOnly(c *net.UDPConn) (*SendOnly, error) {
 	defer func() { _ = c.Close() }() // only one of two descriptors
+	return duplicate(c)
+}
+
+// duplicate returns a second descriptor for the socket of c.
+func duplicate(c *net.UDPConn) (*SendOnly, error) {
 	s, err := newSender(c)
 	if err != nil {
 		return nil, fmt.Errorf("udp: %w", err)
 	}
-	var fd int
-	var failed error
-	err = s.raw.Control(func(old uintptr) { fd, failed = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
-	if err := errors.Join(err, failed); err != nil {
+	fd, err := dup(s.raw)
+	if err != nil {
 		return nil, fmt.Errorf("udp: duplicate socket: %w", err)
 	}
 	// Package os adds only non-blocking descriptors to the poller.
-	failed = unix.SetNonblock(fd, false)
+	failed := unix.SetNonblock(fd, false)
 	file := os.NewFile(uintptr(fd), "udp")
+	failed = errors.Join(failed, unix.SetNonblock(fd, true)) // c shares the flag
 	s.conn = nil
 	if s.raw, err = file.SyscallConn(); failed != nil || err != nil {
 		return nil, fmt.Errorf("udp: duplicate socket: %w", errors.Join(failed, err, file.Close()))
 	}
 	return &SendOnly{file: file, sender: s}, nil
+}
+
+func dup(raw syscall.RawConn) (fd int, err error) {
+	var failed error
+	err = raw.Control(func(old uintptr) { fd, failed = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
+	return fd, errors.Join(err, failed)
 }
 
 // WriteToUDPAddrPort sends a datagram. It returns EAGAIN if the send buffer is full.

@@ -1,7 +1,7 @@
 package mux
 
 import (
-	"net"
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -16,7 +16,7 @@ const (
 
 // socketDrops returns how many datagrams the kernel has dropped because the socket's
 // receive buffer was full, or 0 if the count is unavailable.
-func socketDrops(conn *net.UDPConn) (drops uint64) {
+func socketDrops(conn syscall.Conn) (drops uint64) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return 0 // the socket is closed

@@ -2,7 +2,7 @@
 
 package mux
 
-import "net"
+import "syscall"
 
 // socketDrops returns 0: only Linux reports receive buffer drops.
-func socketDrops(*net.UDPConn) uint64 { return 0 }
+func socketDrops(syscall.Conn) uint64 { return 0 }

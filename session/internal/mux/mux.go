@@ -6,8 +6,10 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
@@ -74,6 +76,12 @@ func Listen(e *env.Env, at netip.AddrPort, log *slog.Logger) (*Mux, error) {
 		_ = sockets.close() // nothing was sent yet
 		return nil, fmt.Errorf("session: listen for media: %v is not a UDP address", conn.LocalAddr())
 	}
+	if len(sockets.senders) >= runtime.GOMAXPROCS(0) { // otherwise a shard needs the plain socket
+		if err := conn.Coalesce(); err != nil {
+			log.Warn("cannot coalesce reads of the media socket", "err", err)
+		}
+		sockets.first = conn.Socket
+	}
 	m := &Mux{
 		conn: conn, sockets: sockets, local: local, Traces: NewTraces(), log: log,
 		done:    make(chan struct{}),
@@ -99,8 +107,8 @@ func (m *Mux) Writers() []egress.PacketWriter { return m.sockets.writers() }
 // SocketDrops returns how many datagrams the first socket has dropped because its receive
 // buffer was full, and how many because the outgoing link was.
 func (m *Mux) SocketDrops() (received, sent uint64) {
-	if m.conn.UDPConn != nil {
-		received = socketDrops(m.conn.UDPConn)
+	if c, ok := m.sockets.first.(syscall.Conn); ok {
+		received = socketDrops(c)
 	}
 	return received, m.conn.SharedDrops()
 }
