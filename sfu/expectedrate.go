@@ -64,7 +64,7 @@ func (rs *Rooms) ExpectedRate(p Playback) int64 {
 // those that wait for a publisher. For each of them whose session is a key of started, it
 // sets the value to true. It visits every subscription.
 func (rs *Rooms) ViewerRates(started map[string]bool) (total int64) {
-	for _, r := range rs.all() {
+	for _, r := range rs.occupiedRooms() {
 		r.mu.Lock()
 		now := time.Now()
 		for s := range r.subscriptions.all {

@@ -92,10 +92,9 @@ func (rs *Rooms) Stats() Stats {
 	for i := range s.Changes {
 		s.Changes[i] = rs.changes[i].Load()
 	}
-	for _, r := range rs.all() {
+	for _, r := range rs.occupiedRooms() {
 		r.mu.Lock()
 		if !r.removed {
-			s.Rooms++
 			s.Subscriptions += r.subscriptions.len()
 			s.Waiting += r.waiting
 			s.Idle += r.idle
@@ -109,7 +108,7 @@ func (rs *Rooms) Stats() Stats {
 		r.mu.Unlock()
 	}
 	rs.mu.Lock()
-	s.TrackStats = rs.ended
+	s.Rooms, s.TrackStats = len(rs.rooms), rs.ended
 	tracks := slices.Collect(maps.Keys(rs.tracks))
 	rs.mu.Unlock()
 	now := time.Now()

@@ -18,6 +18,7 @@ type room struct {
 	created time.Time
 
 	mu            sync.Mutex // guards the fields below and the marked fields of Claim and Subscription
+	occupied      bool       // the room is in Rooms.occupied
 	removed       bool       // no longer in Rooms; look the name up again
 	deleted       bool       // removed by Rooms.Delete
 	explicit      bool
@@ -78,6 +79,7 @@ func (r *room) unlock() {
 		r.emit(Event{Type: RoomLeft})
 		r.unregister()
 	}
+	r.updateOccupied()
 	r.mu.Unlock()
 }
 
@@ -90,6 +92,7 @@ func (r *room) unregister() {
 		r.speakers.timer.Stop()
 	}
 	r.rooms.remove(r)
+	r.updateOccupied()
 	r.notifyFollowers()
 }
 

@@ -38,13 +38,14 @@ type Rooms struct {
 
 	allowBacklog atomic.Pointer[func(bits int64) bool] // see LimitBacklogs
 
-	mu      sync.Mutex // guards the fields below
-	closed  bool       // no new rooms, claims and subscriptions
-	stopped bool       // no new goroutines
-	rooms   map[string]*room
-	names   []string            // sorted room names
-	tracks  map[*Track]struct{} // tracks with a running goroutine
-	ended   TrackStats          // totals of the tracks that have ended
+	mu       sync.Mutex // guards the fields below
+	closed   bool       // no new rooms, claims and subscriptions
+	stopped  bool       // no new goroutines
+	rooms    map[string]*room
+	names    []string            // sorted room names
+	occupied map[*room]struct{}  // see occupiedRooms
+	tracks   map[*Track]struct{} // tracks with a running goroutine
+	ended    TrackStats          // totals of the tracks that have ended
 }
 
 // NewRooms returns an empty set of rooms. The caller must Close it.
@@ -53,12 +54,13 @@ func NewRooms(cfg Config, log *slog.Logger) *Rooms {
 		cfg.Linger = DefaultConfig().Linger
 	}
 	return &Rooms{
-		cfg:    cfg,
-		log:    log,
-		epoch:  time.Now(),
-		events: dispatch.Queue[func()]{Handle: func(f func()) { f() }},
-		rooms:  make(map[string]*room),
-		tracks: make(map[*Track]struct{}),
+		cfg:      cfg,
+		log:      log,
+		epoch:    time.Now(),
+		events:   dispatch.Queue[func()]{Handle: func(f func()) { f() }},
+		rooms:    make(map[string]*room),
+		occupied: make(map[*room]struct{}),
+		tracks:   make(map[*Track]struct{}),
 	}
 }
 

@@ -76,6 +76,30 @@ func TestEmptyImplicitRoomIsRemoved(t *testing.T) {
 	wantErr(t, "when empty", err, ErrRoomNotFound)
 }
 
+func TestStatsVisitOnlyOccupiedRooms(t *testing.T) {
+	rs := newRooms(t, Config{})
+	want := func(when string, rooms, occupied, sessions int) {
+		t.Helper()
+		if s, n := rs.Stats(), len(rs.occupiedRooms()); s.Rooms != rooms || n != occupied || s.Publications+s.Subscriptions != sessions {
+			t.Errorf("%s: got %d occupied rooms and %+v", when, n, s)
+		}
+	}
+	for _, name := range []string{"empty", "live", "waiting"} {
+		if _, err := rs.Create(name, Settings{Wait: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := live(t, rs, "live", "", ClaimConfig{})
+	if _, err := rs.Subscribe("waiting", "", SubscriptionConfig{}); err != nil {
+		t.Fatal(err)
+	}
+	want("at first", 3, 2, 2)
+	p.Close()
+	want("without the publisher", 3, 1, 1)
+	wantErr(t, "delete", rs.Delete("waiting"), nil)
+	want("after the deletion", 2, 0, 0)
+}
+
 func TestSubscribeNeedsMedia(t *testing.T) {
 	rs := newRooms(t, Config{})
 	_, err := rs.Subscribe("r", "", SubscriptionConfig{})
