@@ -140,14 +140,14 @@ cluster: ## run a three-node cluster on this machine
 
 bench: ## benchmarks, paired load and cost ratios; BASE=commit only compares benchmarks with it (PKG, BENCH, COUNT, BENCHTIME, PAIRED)
 	scripts/bench $(BASE)
-	$(if $(BASE),,$(MAKE) paired bench-cost)
+	$(if $(BASE),,$(MAKE) -k paired bench-cost)
 
 bench-turn: ## the cost of relaying a packet with TURN, compared with coturn
 	scripts/deps coturn
 	go test -tags=e2e,coturn -count=1 -v -run=^TestBesideCoturn ./turnsrv
 
-paired: ## Sluice and a naive forwarder under load, side by side; PAIRED="-full -out DIR" runs all scenarios with long windows
-	go run ./bench/paired $(PAIRED)
+paired: ## Sluice under load, beside a naive forwarder and the last release; PAIRED="-full -out DIR" runs all scenarios with long windows
+	go run ./bench/paired -check $(PAIRED)
 
 cover: ## coverage of the packages' own tests
 	go test -coverprofile=cover.out -coverpkg=./... ./...

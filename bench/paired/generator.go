@@ -30,6 +30,7 @@ type figures struct {
 	LatencyP99       float64 `json:"latency_p99_ms"`
 	LossPercent      float64 `json:"loss_percent"` // the worse of end to end and by sequence numbers
 	JoinSeconds      float64 `json:"join_s"`
+	KeyframeP99      float64 `json:"first_keyframe_p99_ms"`
 	GeneratorCores   float64 `json:"generator_cores"`
 	// GeneratorLimit explains why the generator was saturated. It is empty if it was
 	// not.
@@ -181,6 +182,9 @@ func figuresOf(s *bench.Step) (figures, error) {
 	}
 	if o := s.Join.Others; o != nil && o.Latency != nil {
 		f.OthersP99, f.OthersLoss = o.Latency.P99, max(o.Loss, o.StampLoss)
+	}
+	if s.Join.FirstKeyframe != nil {
+		f.KeyframeP99 = s.Join.FirstKeyframe.P99
 	}
 	if s.Join.Refusal != nil {
 		f.RefusalP99 = s.Join.Refusal.P99

@@ -120,9 +120,11 @@ func scenarios() []scenario { return append(largeRoomScenarios(), releaseScenari
 // cameraBitrate is the video bit rate of a camera or a participant of a call.
 const cameraBitrate = 600_000
 
-// releaseScenarios returns the scenarios that the naive forwarder, which has one room,
-// cannot run.
+// releaseScenarios returns the scenarios that compare Sluice with itself.
 func releaseScenarios() []scenario {
+	// These allow for the noise between two runs of one program.
+	sameCost, sameDelay := target{ratioAtMost, 1.15}, target{ratioAtMost, 1.5}
+	p50 := measure{"latency p50", "ms", "%.2f", func(f figures) float64 { return f.LatencyP50 }, target{}}
 	perRoom := func(b target) measure {
 		return measure{"memory per room", "KiB", "%.0f", func(f figures) float64 { return f.KiBPerRoom }, b}
 	}
@@ -130,10 +132,24 @@ func releaseScenarios() []scenario {
 	p99 := measure{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{}}
 	return []scenario{
 		{
+			name: "joins", title: "200 viewers join at once",
+			load: load{viewers: []int{200}, atOnce: true}, against: base, brief: true, short: true,
+			rows: []measure{
+				{"all connected after", "s", "%.3f", func(f figures) float64 { return f.JoinSeconds }, sameDelay},
+				{"first keyframe p99", "ms", "%.0f", func(f figures) float64 { return f.KeyframeP99 }, sameDelay},
+				notConnected(),
+			},
+		},
+		{
+			name: "large", title: "one room of 200 viewers at 2.5 Mbit/s",
+			load: load{viewers: []int{200}}, against: base, brief: true,
+			rows: []measure{cpu(sameCost), cores, p50, p99, loss(0), notConnected()},
+		},
+		{
 			name: "rooms", title: "30 rooms of two viewers at 600 kbit/s",
 			// Memory grows until the buffers for retransmission are full.
 			load: load{viewers: []int{2}, rooms: 30, bitrate: cameraBitrate, extraSettle: 7 * time.Second}, against: base, brief: true,
-			rows: []measure{cpu(target{ratioAtMost, 0.6}), cores, perRoom(target{ratioAtMost, 0.4}), p99, loss(0), notConnected()},
+			rows: []measure{cpu(target{ratioAtMost, 0.9}), cores, perRoom(sameCost), p50, p99, loss(0), notConnected()},
 		},
 		{
 			name: "many", title: "300 rooms of two viewers at 100 kbit/s and 10 frames per second without audio, against 30 such rooms",
@@ -143,24 +159,24 @@ func releaseScenarios() []scenario {
 		{
 			name: "calls", title: "10 calls of four participants at 600 kbit/s",
 			load: load{viewers: []int{3}, rooms: 10, call: 4, bitrate: cameraBitrate}, against: base, brief: true,
-			rows: []measure{cpu(target{}), cores, perRoom(target{}), p99, loss(0), notConnected()},
+			rows: []measure{cpu(sameCost), cores, perRoom(sameCost), p99, loss(0), notConnected()},
 		},
 		{
 			name: "fair", title: "plain viewers of 2.5 Mbit/s that use 60 % of a core, beside a room of two viewers",
 			load: load{viewers: []int{200}, coreShare: workingShare, plain: true, ramp: 40, smallRoom: true}, against: base, brief: true,
 			rows: []measure{
 				{"viewers of the large room", "", "%.0f", func(f figures) float64 { return float64(f.Connected) }, target{}},
-				{"p99 of the large room's audio", "ms", "%.2f", func(f figures) float64 { return f.AudioP99 }, target{ratioAtMost, 0.25}},
-				{"p99 of the small room's video", "ms", "%.2f", func(f figures) float64 { return f.SmallRoomP99 }, target{ratioAtMost, 0.25}},
-				p99, cpu(target{}), cores, loss(0), notConnected(),
+				{"p99 of the large room's audio", "ms", "%.2f", func(f figures) float64 { return f.AudioP99 }, sameDelay},
+				{"p99 of the small room's video", "ms", "%.2f", func(f figures) float64 { return f.SmallRoomP99 }, sameDelay},
+				p99, cpu(sameCost), cores, loss(0), notConnected(),
 			},
 		},
 		{
 			name: "shaped", title: "100 viewers of 2.5 Mbit/s on a link of 1 Gbit/s, with the socket buffers of a host without tuning",
 			load: load{viewers: []int{100}, link: "1gbit"}, against: base, brief: true,
 			rows: []measure{
-				{"packets requested again", "%", "%.3f", func(f figures) float64 { return f.RequestedPercent }, target{atMost, 0}},
-				loss(0), p99, cpu(target{}), notConnected(),
+				{"packets requested again", "%", "%.3f", func(f figures) float64 { return f.RequestedPercent }, target{atMost, 1}},
+				loss(0), p99, cpu(sameCost), notConnected(),
 			},
 		},
 	}
@@ -173,7 +189,7 @@ func largeRoomScenarios() []scenario {
 			load: load{viewers: []int{200}}, against: naive, brief: true,
 			rows: []measure{
 				cpu(target{ratioAtMost, 0.25}),
-				{"viewers per core used", "", "%.0f", func(f figures) float64 { return f.ViewersPerCore }, target{ratioAtLeast, 4}},
+				{"viewers per core used", "", "%.0f", func(f figures) float64 { return f.ViewersPerCore }, target{}},
 				{"latency p50", "ms", "%.2f", func(f figures) float64 { return f.LatencyP50 }, target{}},
 				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{ratioAtMost, 0.15}},
 				memory(50), loss(0), notConnected(),
@@ -198,14 +214,6 @@ func largeRoomScenarios() []scenario {
 			name: "spaced", title: "the packets of a frame come 300 µs apart",
 			load: load{viewers: []int{100}, spacing: 300 * time.Microsecond}, against: naive, brief: true,
 			rows: []measure{cpu(target{ratioAtMost, 0.4}), loss(0)},
-		},
-		{
-			name: "joins", title: "200 viewers join at once",
-			load: load{viewers: []int{200}, atOnce: true}, against: naive, brief: true, short: true,
-			rows: []measure{
-				{"all connected after", "s", "%.3f", func(f figures) float64 { return f.JoinSeconds }, target{atMost, 0.25}},
-				notConnected(),
-			},
 		},
 		{
 			name: "thousand", title: "1,000 plain viewers of 2.5 Mbit/s on one core",

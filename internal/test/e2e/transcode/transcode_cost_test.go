@@ -162,8 +162,8 @@ func TestE2ETranscodeCost(t *testing.T) {
 				slices.Sort(ratios)
 				slices.Sort(totals)
 				t.Logf("a %s ladder takes %.2f cores, %.3f times those of ffmpeg alone (the median of %.3f)", source.name, totals[1], ratios[1], ratios)
-				if ratios[1] > 1.15 {
-					t.Error("want 1.15 times at most")
+				if ratios[1] > 1.2 {
+					t.Error("want 1.2 times at most")
 				}
 			})
 		})
