@@ -1,10 +1,10 @@
-//go:build linux
-
 package gatewaytest
 
 import (
 	"os"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // FFmpegs returns the paths of the distribution's ffmpeg and of the newer one that
@@ -15,5 +15,5 @@ func FFmpegs(t testing.TB) []string {
 	if _, err := os.Stat(system); err != nil {
 		t.Fatalf("%v: run scripts/deps", err)
 	}
-	return []string{system, Tool(t, "ffmpeg")}
+	return []string{system, testenv.Tool(t, "ffmpeg")}
 }
