@@ -26,7 +26,7 @@ func wantSmooth(t *testing.T, jitter gatewaytest.Impairment, maxFreezes int, min
 	const (
 		joins          = 3
 		settle, length = 10 * time.Second, 20 * time.Second
-		// Viewers notice sound that is earlier or later than this (ITU-R BT.1359).
+		// Viewers notice sound that is earlier or later than this.
 		earliest, latest = -45 * time.Millisecond, 125 * time.Millisecond
 	)
 	node := startShow(t, "smooth")
