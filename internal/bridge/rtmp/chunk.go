@@ -13,8 +13,6 @@ const (
 	maxMediaSize   = bridge.MaxFrameSize + 64 // with the headers of its tag
 	maxCommandSize = 64 << 10                 // of any message but the media of an accepted encoder
 	maxUnfinished  = 16 << 20                 // the announced sizes of all incomplete messages
-	// maxReserved is the most that is allocated for a message before its data arrives.
-	maxReserved = 128 << 10
 )
 
 const (
@@ -34,9 +32,10 @@ type chunkReader struct {
 	report     func(change int) // of the bytes allocated for them
 }
 
-// chunkStream holds the last header of a chunk stream, and the body of its incomplete message.
+// chunkStream holds the last header of a chunk stream, and the start of its incomplete message.
 type chunkStream struct {
 	message
+	start    bridge.Partial
 	length   int
 	delta    uint32
 	extended bool
@@ -48,37 +47,37 @@ func (r *chunkReader) read() (m message, complete bool, err error) {
 	if err != nil {
 		return m, false, err
 	}
-	for left := min(r.size, s.length-len(s.body)); left > 0; {
+	for left := min(r.size, s.length-s.start.Len()); left > 0; {
 		part, err := r.take(min(left, r.in.Size()/2))
 		if err != nil {
 			return m, false, err
 		}
-		if need := len(s.body) + len(part.rest); need > cap(s.body) {
-			room := 2 * need
-			if r.accepted {
-				room = max(room, maxReserved)
-			}
-			r.report(min(room, s.length) - cap(s.body))
-			s.body = append(make([]byte, 0, min(room, s.length)), s.body...)
+		held, block := s.start.Cap(), bridge.BlockSize
+		if !r.accepted { // an announced length alone reserves nothing
+			block = s.start.Len() + len(part.rest)
 		}
-		s.body = append(s.body, part.rest...)
+		if s.start.Append(part.rest, min(block, s.length-held)); s.start.Cap() > held {
+			r.report(s.start.Cap() - held)
+		}
 		left -= len(part.rest)
 	}
-	if len(s.body) < s.length {
+	if s.start.Len() < s.length {
 		return m, false, nil
 	}
+	start := r.release(s)
 	m = s.message
-	r.release(s)
+	m.body = start.Bytes()
 	return m, true, nil
 }
 
-// release forgets the incomplete message of s, which may be nil.
-func (r *chunkReader) release(s *chunkStream) {
-	if s != nil && s.body != nil {
+// release takes the incomplete message from s, which may be nil.
+func (r *chunkReader) release(s *chunkStream) (start bridge.Partial) {
+	if s != nil && s.start.Len() > 0 {
+		start, s.start = s.start, start
 		r.unfinished -= s.length
-		r.report(-cap(s.body))
-		s.body = nil
+		r.report(-start.Cap())
 	}
+	return start
 }
 
 // take returns the next n bytes, which are valid until the next read.
@@ -123,9 +122,9 @@ func (r *chunkReader) readHeader() (*chunkStream, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case s.body != nil && form == 3:
+	case s.start.Len() > 0 && form == 3:
 		return s, r.skipRepeatedTime(s)
-	case s.body != nil:
+	case s.start.Len() > 0:
 		return nil, malformed("a message begins inside another one")
 	}
 	header, err := r.take([...]int{11, 7, 3, 0}[form])

@@ -26,6 +26,10 @@ func (r *reader) Read() (bridge.Frame, error) {
 	for {
 		m, err := r.next()
 		if err != nil {
+			// The reader stays in use while its session ends, but no longer counts as memory.
+			for _, s := range r.conn.chunks.streams {
+				r.conn.chunks.release(s)
+			}
 			return bridge.Frame{}, err
 		}
 		f, err := r.decode(m)
@@ -50,7 +54,7 @@ func (r *reader) Close() error { return r.conn.socket.Close() }
 func (r *reader) Meter(report func(change int)) {
 	r.conn.chunks.report = report
 	for _, s := range r.conn.chunks.streams {
-		report(cap(s.body))
+		report(s.start.Cap())
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -134,6 +135,24 @@ func TestLargestFrame(t *testing.T) {
 	_, r := publishing(wire(controlMessage(typeChunkSize, 1<<30), largest, largest, message{kind: typeVideo, body: body}))
 	if all, err := readAll(r); len(all) != 2 || !errors.Is(err, errFrameSize) {
 		t.Errorf("got %d frames and %v, want 2 and %v", len(all), err, errFrameSize)
+	}
+}
+
+// Memory that a reader has allocated and dropped is outside the node's limit until it is collected.
+func TestIncompleteFrameLeavesNoGarbage(t *testing.T) {
+	in := wire(controlMessage(typeChunkSize, 1<<30), message{kind: typeVideo, body: make([]byte, bridge.MaxFrameSize)})
+	_, r := publishing(in[:len(in)-1])
+	held, reported := 0, 0
+	r.(bridge.Metered).Meter(func(change int) { held += change; reported = max(reported, held) })
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := readAll(r)
+	runtime.ReadMemStats(&after)
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); !errors.Is(err, io.EOF) || reported != bridge.MaxFrameSize || allocated > reported*11/10 {
+		t.Errorf("got %v with %d bytes allocated and %d reported, want the end and %d", err, allocated, reported, bridge.MaxFrameSize)
+	}
+	if held != 0 {
+		t.Errorf("got %d bytes held after the end, want 0", held)
 	}
 }
 

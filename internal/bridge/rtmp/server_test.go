@@ -60,8 +60,8 @@ func TestBadSetup(t *testing.T) {
 
 func TestAnnouncedLengthIsNotAllocated(t *testing.T) {
 	c := newConn(newScript(data(chunksOfOne + "04 000000 010000 14 00000000 02")))
-	if _, err := c.receive(); !errors.Is(err, io.EOF) || cap(c.chunks.streams[4].body) > 2 {
-		t.Errorf("got %v and %d bytes, want the end and at most 2", err, cap(c.chunks.streams[4].body))
+	if _, err := c.receive(); !errors.Is(err, io.EOF) || c.chunks.streams[4].start.Cap() > 2 {
+		t.Errorf("got %v and %d bytes, want the end and at most 2", err, c.chunks.streams[4].start.Cap())
 	}
 }
 

@@ -32,7 +32,7 @@ type demuxer struct {
 	rest    []byte // an incomplete packet
 	synced  bool
 	garbage int
-	early   []byte // packets before the first program map
+	early   bridge.Partial // packets before the first program map
 
 	pat, pmt        section
 	program, pmtPID uint16
@@ -46,9 +46,9 @@ type demuxer struct {
 
 // size returns the bytes of the buffers that can be large.
 func (d *demuxer) size() int {
-	n := cap(d.early)
+	n := d.early.Cap()
 	for _, t := range d.tracks {
-		n += cap(t.data)
+		n += t.data.Cap()
 	}
 	return n
 }
@@ -88,7 +88,7 @@ func (d *demuxer) write(b []byte) error {
 		b = b[tsPacketSize:]
 	}
 	d.rest = append(d.rest[:0], b...)
-	if d.tracks == nil && (d.garbage > maxGarbage || len(d.early) > maxEarly) {
+	if d.tracks == nil && (d.garbage > maxGarbage || d.early.Len() > maxEarly) {
 		return errNotTS
 	}
 	return d.err
@@ -96,7 +96,7 @@ func (d *demuxer) write(b []byte) error {
 
 // end completes the last frames. It returns cause, unless the stream was malformed.
 func (d *demuxer) end(cause error) error {
-	if d.tracks == nil && d.garbage+len(d.early)+len(d.rest) > 0 {
+	if d.tracks == nil && d.garbage+d.early.Len()+len(d.rest) > 0 {
 		return errNotTS
 	}
 	for _, t := range d.tracks {
@@ -122,8 +122,8 @@ func (d *demuxer) route(b []byte) {
 	case ok && p.pid == d.pmtPID:
 		d.pmt.write(p, d.readPMT)
 		if early := d.early; d.tracks != nil {
-			d.early = nil
-			for packet := range slices.Chunk(early, tsPacketSize) {
+			d.early = bridge.Partial{}
+			for packet := range slices.Chunk(early.Bytes(), tsPacketSize) {
 				d.route(packet)
 			}
 		}
@@ -132,7 +132,7 @@ func (d *demuxer) route(b []byte) {
 		d.tracks, d.unknown = append(d.tracks, t), nil
 		t.write(p)
 	case d.tracks == nil:
-		d.early = append(d.early, b...)
+		d.early.Append(b, min(d.early.Len(), bridge.BlockSize))
 	case ok:
 		for _, t := range d.tracks {
 			if t.pid == p.pid {

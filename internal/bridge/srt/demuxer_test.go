@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -102,8 +103,26 @@ func TestDemuxerLimits(t *testing.T) {
 
 	var d demuxer
 	wantError(t, d.write(mux(clip(1))), nil)
-	if n := testing.AllocsPerRun(10, func() { _ = d.write(others) }); n != 0 || d.early != nil {
+	if n := testing.AllocsPerRun(10, func() { _ = d.write(others) }); n != 0 || d.early.Cap() > 0 {
 		t.Errorf("got %v allocations for another PID, want 0", n)
+	}
+}
+
+// Memory that a demuxer has allocated and dropped is outside the node's limit until it is collected.
+func TestIncompleteInputLeavesNoGarbage(t *testing.T) {
+	other := append([]byte{syncByte, 0x05, 0, 0x10}, make([]byte, 184)...)
+	for name, b := range map[string][]byte{
+		"frame":                  mux([]bridge.Frame{videoFrame(0, bridge.MaxFrameSize-16)}),
+		"before the program map": bytes.Repeat(other, maxEarly/tsPacketSize),
+	} {
+		var d demuxer
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		wantError(t, d.write(b), nil)
+		runtime.ReadMemStats(&after)
+		if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > d.size()*11/10 {
+			t.Errorf("%s: got %d bytes allocated, want about the %d reported", name, allocated, d.size())
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ type track struct {
 	open     bool // payloads are added to data
 	length   int  // of the PES packet's payload; 0 if it is not stated
 	missing  int  // bytes of that length
-	data     []byte
+	data     bridge.Partial
 	pts, dts time.Duration
 	untimed  bool // the PES packet has no PTS
 
@@ -69,11 +69,11 @@ func (t *track) write(p tsPacket) {
 		t.missing -= len(b)
 		t.atEnd = t.missing == 0 && t.length < fullPES
 	}
-	if n := len(t.data) + len(b); n > bridge.MaxFrameSize || !t.video && n > maxAudioPES {
+	if n := t.data.Len() + len(b); n > bridge.MaxFrameSize || !t.video && n > maxAudioPES {
 		t.demuxer.err = errTooLarge
 		return
 	}
-	t.data = append(t.data, b...)
+	t.data.Append(b, min(t.data.Len(), bridge.BlockSize))
 	if t.atEnd && (t.endWasRight && !t.endWasWrong || !t.video && t.length > 0) {
 		t.flush()
 	}
@@ -95,7 +95,8 @@ func (t *track) checkCounter(p tsPacket) bool {
 }
 
 func (t *track) discard() {
-	t.inHeader, t.open, t.atEnd, t.data, t.audio.rest = false, false, false, t.data[:0], nil
+	t.inHeader, t.open, t.atEnd, t.audio.rest = false, false, false, nil
+	t.data.Reset()
 }
 
 // begin reads a PES header (ISO/IEC 13818-1 section 2.4.3.6).
@@ -128,11 +129,9 @@ func (t *track) readTime(b []byte) time.Duration {
 
 // flush passes the frames in t.data to the demuxer.
 func (t *track) flush() {
-	d, data := t.demuxer, t.data
-	if t.open, t.data = false, t.data[:0]; cap(t.data) > maxAudioPES {
-		t.data = nil // a keyframe's buffer is not kept
-	}
-	if len(data) == 0 || t.missing > 0 {
+	defer t.data.Reset()
+	d, data := t.demuxer, t.data.Bytes()
+	if t.open = false; len(data) == 0 || t.missing > 0 {
 		return
 	}
 	f := bridge.Frame{Format: t.format, PTS: t.pts, DTS: t.dts}
