@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -76,9 +77,16 @@ func StartProcess(t testing.TB, name string, cmd *exec.Cmd, onLine func(line str
 func (p *Process) read(r io.Reader) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
+	crashLines := 0
 	for lines.Scan() {
 		if p.onLine != nil && !p.onLine(lines.Text()) {
 			continue
+		}
+		// A Go program names the cause of its crash first, and then prints every goroutine.
+		if crashLines > 0 || strings.HasPrefix(lines.Text(), "fatal error: ") || strings.HasPrefix(lines.Text(), "panic: ") {
+			if crashLines++; crashLines > keptLines/2 {
+				continue
+			}
 		}
 		p.mu.Lock()
 		if len(p.output) == keptLines {
