@@ -51,6 +51,8 @@ func TestE2EConverterFails(t *testing.T) {
 				t.Errorf("got a beep after %v and the video %+v, want at most %v and at least 25 frames/s", silence, video, tt.limit)
 			}
 			// A recording follows the sender reports at once, whereas Chromium takes many seconds.
+			// It starts at the last keyframe, and the outage may have cut the start of this beep.
+			harness.Pause(t, time.Second)
 			harness.Request(t, 201, "POST", n.URL+"/v1/rooms/demo/recordings", "{}")
 			harness.Pause(t, 8*time.Second)
 			offsets := recordingtest.Offsets(t, harness.DecodeRecording(t, harness.StopRecording(t, n.URL, "demo")))

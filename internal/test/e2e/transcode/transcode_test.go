@@ -100,9 +100,8 @@ func (l ladderLab) interrupt(viewer *gatewaytest.PacketViewer, signal syscall.Si
 	if err := syscall.Kill(old.PID, signal); err != nil {
 		l.T.Fatal(err)
 	}
-	testwait.Eventually(l.T, "the transcoder is gone", func() bool {
-		return !slices.ContainsFunc(l.node.Transcoders(), func(c gatewaytest.Transcoder) bool { return c.PID == old.PID })
-	})
+	// The node forwards what the old one has written before it starts another.
+	testwait.Eventually(l.T, "the transcoder is replaced", func() bool { return l.transcoder("ivf").PID != old.PID })
 	for len(viewer.Packets) > 0 {
 		<-viewer.Packets
 	}
