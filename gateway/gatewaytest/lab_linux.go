@@ -90,6 +90,12 @@ func (l *Lab) Namespace(name string) *Namespace {
 	l.run("netns", "add", n.Name)
 	l.t.Cleanup(func() { l.run("netns", "del", n.Name) })
 	l.run("-n", n.Name, "link", "set", "lo", "up")
+	// Duplicate address detection would add each link-local address a second or two late. Routers
+	// need theirs to find neighbours, and Chromium aborts its requests when an address appears.
+	err := n.Do(func() error { return os.WriteFile("/proc/sys/net/ipv6/conf/default/accept_dad", []byte("0"), 0) })
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // the kernel may lack IPv6
+		l.t.Fatalf("lab: %v", err)
+	}
 	return n
 }
 

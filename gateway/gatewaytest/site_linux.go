@@ -88,11 +88,6 @@ func (l *Lab) Site(families Families, routers ...Router) *Site {
 		s.Routers = append(s.Routers, l.Namespace(fmt.Sprintf("r%d", i+1)))
 	}
 	s.Client = l.Namespace("cli")
-	for _, n := range append([]*Namespace{s.Client, s.Server}, s.Routers...) {
-		// Routers solicit neighbours from their link-local addresses, which duplicate
-		// address detection would block for the first second.
-		s.sysctl(n, "ipv6/conf/default/accept_dad", "0")
-	}
 	inner := s.Client
 	for i, r := range s.Routers {
 		mtu := routers[i].MTU
