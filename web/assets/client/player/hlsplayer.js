@@ -222,7 +222,8 @@ export class HLSPlayer extends EventTarget {
       enableWorker: false, // the Content-Security-Policy allows no worker from a blob
       maxLiveSyncPlaybackRate: 1.1,
       liveSyncOnStallIncrease: 0.25,
-      backBufferLength: 10,
+      // No backBufferLength: if hls.js 1.7 trims while it loads parts, it forgets the earlier parts of that
+      // segment, and can stall at its end. The browser evicts played media when it needs the space.
       capLevelToPlayerSize: this.#fit,
       xhrSetup: (xhr, url) => {
         // A CDN may not share the response to a request that has a token, and media needs none.
