@@ -65,6 +65,13 @@ type Metered interface {
 	Meter(report func(change int))
 }
 
+// Releaser is implemented by a Metered reader that can drop its incomplete frames. A closed
+// Reader no longer counts as memory, but is reachable until its session has ended.
+type Releaser interface {
+	// Release is called after the last Read, by the same goroutine.
+	Release()
+}
+
 // Writer sends frames to a peer. Times are not negative, the DTS of a track never decreases,
 // and video begins with a keyframe. Keyframes contain their parameter sets.
 type Writer interface {

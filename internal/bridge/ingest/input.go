@@ -20,6 +20,9 @@ var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
 // returns why the stream ended.
 func copyFrames(ctx context.Context, r meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
+	if holder, ok := r.Reader.(bridge.Releaser); ok {
+		defer holder.Release()
+	}
 	var times timeline
 	var sets parameterSets
 	lead, paced := maxLead[protocol]

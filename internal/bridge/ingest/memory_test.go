@@ -90,3 +90,21 @@ func TestForwardedFramesCount(t *testing.T) {
 		wantUsed(t, m, 0)
 	})
 }
+
+// holdingReader notes whether its incomplete frames were released.
+type holdingReader struct {
+	fileReader
+	released bool
+}
+
+func (r *holdingReader) Release() { r.released = true }
+
+func TestEvictedReaderIsReleased(t *testing.T) {
+	r := new(holdingReader)
+	metered := newMemory(0).meter(r, netip.Addr{}, func() {})
+	metered.account.add(1)
+	copyFrames(t.Context(), metered, bridge.SRT, func(bridge.Frame) { t.Error("got a frame after the eviction") }, slog.New(slog.DiscardHandler))
+	if !r.released {
+		t.Error("the reader still holds its frames")
+	}
+}

@@ -26,10 +26,6 @@ func (r *reader) Read() (bridge.Frame, error) {
 	for {
 		m, err := r.next()
 		if err != nil {
-			// The reader stays in use while its session ends, but no longer counts as memory.
-			for _, s := range r.conn.chunks.streams {
-				r.conn.chunks.release(s)
-			}
 			return bridge.Frame{}, err
 		}
 		f, err := r.decode(m)
@@ -55,6 +51,13 @@ func (r *reader) Meter(report func(change int)) {
 	r.conn.chunks.report = report
 	for _, s := range r.conn.chunks.streams {
 		report(s.start.Cap())
+	}
+}
+
+// Release implements bridge.Releaser.
+func (r *reader) Release() {
+	for _, s := range r.conn.chunks.streams {
+		r.conn.chunks.release(s)
 	}
 }
 

@@ -151,8 +151,8 @@ func TestIncompleteFrameLeavesNoGarbage(t *testing.T) {
 	if allocated := int(after.TotalAlloc - before.TotalAlloc); !errors.Is(err, io.EOF) || reported != bridge.MaxFrameSize || allocated > reported*11/10 {
 		t.Errorf("got %v with %d bytes allocated and %d reported, want the end and %d", err, allocated, reported, bridge.MaxFrameSize)
 	}
-	if held != 0 {
-		t.Errorf("got %d bytes held after the end, want 0", held)
+	if r.(bridge.Releaser).Release(); held != 0 {
+		t.Errorf("got %d bytes held after Release, want 0", held)
 	}
 }
 
