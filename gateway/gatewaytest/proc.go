@@ -28,7 +28,7 @@ type Process struct {
 	err  error         // exit error; valid once done is closed
 
 	mu     sync.Mutex // guards output
-	output []string   // the last lines of stdout and stderr
+	output []string   // of stdout and stderr; see Output
 
 	onLine func(line string) (keep bool) // nil: keep all
 }
@@ -98,7 +98,7 @@ func (p *Process) read(r io.Reader) {
 	_, _ = io.Copy(io.Discard, r) // after an overlong line, keep the process from blocking
 }
 
-// Output returns the last lines that the process wrote.
+// Output returns the last lines that the process wrote, or those up to the start of its crash dump.
 func (p *Process) Output() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
