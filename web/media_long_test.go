@@ -149,6 +149,9 @@ func TestPublishAndPlay(t *testing.T) {
 	viewer.until(`document.querySelector('#stats-rows')?.innerText.includes('640 × 360')`)
 	viewer.until(`/VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
 	publisher.until(`/VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
+	if rate := eval[float64](viewer, "window.sluice.stats().then(window.sluice.stats).then((flow) => flow.video.bitrate ?? 0)"); rate == 0 {
+		t.Error("got no bit rate right after another measurement")
+	}
 	if codec := eval[string](viewer, "window.sluice.stats().then((flow) => flow.audio.codec)"); !strings.EqualFold(codec, "opus") {
 		t.Errorf("got audio codec %q, want opus", codec)
 	}

@@ -14,6 +14,7 @@ import { Player } from './whep.js';
 
 const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN
 const RECHECK_MS = 30000; // how long to remember that HLS is no alternative
+const MIN_RATE_MS = 500; // the shortest time over which rates are measured, however often callers ask
 /** These 503 responses end by themselves within seconds, and would affect HLS too. */
 const BRIEF_OUTAGES = ['starting', 'stopping', 'node-unreachable', 'registry-unavailable', 'auth-unavailable'];
 /** Causes for which a connected session shows no video, although HLS may. */
@@ -52,11 +53,10 @@ export class Playback extends EventTarget {
   #nextCheckAt = 0;
   /** @type {import('../problem.js').Problem | undefined} that of the latest change of state */
   #problem;
-  /** @type {RTCStatsReport | null} */
-  #previous = null;
+  /** @type {{attempt: number, at: number, report: RTCStatsReport, before: RTCStatsReport | null} | null} rates are measured since before */
+  #sample = null;
   /** @type {import('../stats.js').Flow | null} */
   #flow = null;
-  #attempt = 0; // of #previous
   /** Why HLS is playing, or '' if it is not or was asked for. */
   reason = '';
 
@@ -141,9 +141,10 @@ export class Playback extends EventTarget {
     const attempt = facts.attempts;
     const report = await pc.getStats().catch(() => null);
     if (!report || attempt !== facts.attempts) return this.#flow;
-    this.#flow = received(report, attempt === this.#attempt ? this.#previous : null);
-    this.#previous = report;
-    this.#attempt = attempt;
+    const at = performance.now();
+    if (this.#sample?.attempt !== attempt) this.#sample = { attempt, at, report, before: null };
+    else if (at - this.#sample.at >= MIN_RATE_MS) this.#sample = { attempt, at, report, before: this.#sample.report };
+    this.#flow = received(report, this.#sample.before);
     return this.#flow;
   }
 
