@@ -26,7 +26,7 @@ const (
 // TestScale is a small TestScaleFull. Neither is parallel, because they count the
 // allocations of the process.
 func TestScale(t *testing.T) {
-	scale{small: 8, large: 20, roomsPerNode: 4, losses: 1, idleRatio: 1.5, playersRatio: maxRatio}.compare(t)
+	scale{small: 8, large: 20, roomsPerNode: 4, losses: 1, idleRatio: 1.5}.compare(t)
 }
 
 // scale is a comparison of two sizes of a cluster.
@@ -35,9 +35,6 @@ type scale struct {
 	roomsPerNode int
 	losses       int     // of a node, and again of the leader
 	idleRatio    float64 // replaces maxRatio for an idle cluster
-	// playersRatio replaces it with players. Each node then calls about seven random others,
-	// which often coincide in a small cluster.
-	playersRatio float64
 }
 
 // figure is one measurement of a cluster.
@@ -69,7 +66,7 @@ func (s scale) measure(f *fleet) []figure {
 	idle := f.cost("idle", s.idleRatio)
 	stop := f.reportPlayers()
 	time.Sleep(costWindow + time.Second)
-	reporting := f.cost("with players", s.playersRatio)
+	reporting := f.cost("with players", maxRatio)
 	stop()
 	return slices.Concat(idle, reporting,
 		f.recovery("lost node", s.losses, func() *machine { return f.ordinary()[0] }),
