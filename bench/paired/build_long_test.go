@@ -1,0 +1,22 @@
+//go:build long
+
+package main
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// TestSmallBufferOverlayOfReleases needs the git history.
+func TestSmallBufferOverlayOfReleases(t *testing.T) {
+	for _, release := range []string{"77cc350", "15cfd28b"} {
+		b := builder{root: "../..", base: release, dir: t.TempDir()}
+		tree, err := b.exportBase(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := smallBufferOverlay(tree, filepath.Join(b.dir, "server")); err != nil {
+			t.Errorf("%s: %v", release, err)
+		}
+	}
+}
