@@ -173,11 +173,8 @@ func tryFault(t *testing.T, node *gatewaytest.Node, f mutant.Fault, without map[
 	if named.Result != conformance.Fail {
 		t.Errorf("%s: %s: got %s %q, want fail: %s", f.Name, f.Check, named.Result, named.Detail, f.What)
 	}
-	// Rerun failed checks alone, because they may have timed out under load.
 	for _, id := range failing(results, f.Check, without) {
-		if r := runWithFault(t, node, f.Name, []string{id})[id]; r.Result == conformance.Fail {
-			t.Errorf("%s: %s fails as well: %s", f.Name, id, r.Detail)
-		}
+		t.Errorf("%s: %s fails as well: %s", f.Name, id, results[id].Detail)
 	}
 }
 
