@@ -106,8 +106,8 @@ func loss(limit float64) measure {
 	return measure{"loss", "%", "%.3f", func(f figures) float64 { return f.LossPercent }, target{atMost, limit}}
 }
 
-func memory(limit float64) measure {
-	return measure{"memory per viewer", "KiB", "%.0f", func(f figures) float64 { return f.KiBPerViewer }, target{atMost, limit}}
+func memory(b target) measure {
+	return measure{"memory per viewer", "KiB", "%.0f", func(f figures) float64 { return f.KiBPerViewer }, b}
 }
 
 func notConnected() measure {
@@ -143,7 +143,7 @@ func releaseScenarios() []scenario {
 		{
 			name: "large", title: "one room of 200 viewers at 2.5 Mbit/s",
 			load: load{viewers: []int{200}}, against: base, brief: true,
-			rows: []measure{cpu(sameCost), cores, p50, p99, loss(0), notConnected()},
+			rows: []measure{cpu(sameCost), cores, memory(target{}), p50, p99, loss(0), notConnected()},
 		},
 		{
 			name: "rooms", title: "30 rooms of two viewers at 600 kbit/s",
@@ -192,7 +192,7 @@ func largeRoomScenarios() []scenario {
 				{"viewers per core used", "", "%.0f", func(f figures) float64 { return f.ViewersPerCore }, target{}},
 				{"latency p50", "ms", "%.2f", func(f figures) float64 { return f.LatencyP50 }, target{}},
 				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{ratioAtMost, 0.15}},
-				memory(50), loss(0), notConnected(),
+				memory(target{atMost, 50}), loss(0), notConnected(),
 			},
 		},
 		{
@@ -219,7 +219,7 @@ func largeRoomScenarios() []scenario {
 			name: "thousand", title: "1,000 plain viewers of 2.5 Mbit/s on one core",
 			load: load{viewers: []int{1000}, plain: true},
 			rows: []measure{
-				cpu(target{}), loss(0.1), memory(40),
+				cpu(target{}), loss(0.1), memory(target{atMost, 40}),
 				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{}},
 				{"cores used by the generator", "", "%.2f", func(f figures) float64 { return f.GeneratorCores }, target{atMost, 0.8}},
 				notConnected(),
