@@ -86,8 +86,9 @@ func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 		if ok = ok && (captured-elapsed).Abs() < maxClockSkew; ok {
 			elapsed = captured
 		}
-		isLayer := s.kind == "video" && b.times.timeline == s.lastMapping.times.timeline
-		if ok && isLayer && elapsed < maxStep && (s.catchup == nil || s.catchup.keepsTimeline) {
+		isLayer := ok && b.times.timeline == s.lastMapping.times.timeline && elapsed < maxStep
+		overlaps := elapsed < 0 && elapsed > -maxClockSkew // as when a publisher moves to another node
+		if s.kind == "video" && (isLayer || overlaps) && (s.catchup == nil || s.catchup.keepsTimeline) {
 			b.continueTimeline(p, s.last, elapsed)
 			s.catchup.retime(b, p, now)
 		} else {
@@ -109,17 +110,17 @@ type overlap struct {
 }
 
 const (
-	// overlapSpeed is the speed of frames that the viewer has seen in another layer.
+	// overlapSpeed is the speed of frames that the viewer has seen from another source.
 	overlapSpeed = 32
 	// maxOverlapPackets exceeds the packets of any overlap. Timestamps may wrap after it.
 	maxOverlapPackets = 1 << 16
 )
 
-// continueTimeline sets the offset for another layer of the same publisher, whose first
-// packet p was captured elapsed after the frame with the outgoing timestamp last.
+// continueTimeline sets the offset for a source whose first packet p was captured elapsed
+// after the frame with the outgoing timestamp last.
 //
 // A player schedules frames by their timestamps, so any shift against the capture times
-// breaks lip sync. But timestamps must increase, and the layer's keyframe may be older than
+// breaks lip sync. But timestamps must increase, and the source's keyframe may be older than
 // the last frame sent. Only the frames up to that one are then moved.
 func (b *binding) continueTimeline(p *Packet, last uint32, elapsed time.Duration) {
 	ticks := int64(math.Round(elapsed.Seconds() * float64(b.format.ClockRate)))

@@ -219,6 +219,43 @@ func TestTimestampsFollowCaptureTimes(t *testing.T) {
 	}
 }
 
+// A publisher that moves to another node returns by relay, from a keyframe that is older than
+// the last frame of its previous session. A player must not replay the overlap in real time.
+func TestTimestampsAfterPublisherMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, v, client := start(t, gcm, defaultStreams())
+		s := v.Stream("video")
+		local, relayed := newTrack(90000), newTrack(90000)
+		relayed.publisher = 1
+		s.Bind(local, videoFormat, nil)
+		s.Write(local.key(1<<16, 0, "local"))
+		time.Sleep(2 * time.Second)
+		s.Write(local.key(1<<16+1, 60*3000, "local"))
+		client.takeRTP(videoSSRC)
+		s.Unbind(local)
+		s.Bind(relayed, videoFormat, nil)
+		for n := range uint64(6) { // frames 56 to 61
+			p := relayed.packet(1<<17+n, uint32(56+n)*3000, "relayed")
+			p.Key, p.Marker, p.Arrived = n == 0, true, relayed.epoch.Add(time.Duration(56+n)*time.Second/30)
+			s.Write(p)
+		}
+		got := client.takeRTP(videoSSRC)
+		if len(got) != 6 {
+			t.Fatalf("got %d packets, want 6", len(got))
+		}
+		last := uint32(60 * 3000)
+		for _, p := range got {
+			if p.Timestamp <= last {
+				t.Errorf("the timestamp %d follows %d", p.Timestamp, last)
+			}
+			last = p.Timestamp
+		}
+		if last != 61*3000 {
+			t.Errorf("the first new frame has the timestamp %d, want %d", last, 61*3000)
+		}
+	})
+}
+
 // A publisher that sends little, such as a still screen, passes half the timestamp space
 // within maxOverlapPackets.
 func TestOverlapDoesNotReturnAfterHours(t *testing.T) {
