@@ -106,7 +106,8 @@ type PageOptions struct {
 	Passive bool // offer a=setup:passive, which makes the gateway the DTLS client
 	Barcode bool // read the frame numbers that FFmpegOptions.Barcode writes
 	Light   bool // observe only the first frames of each video, for pages with many videos
-	// Decoded reads the number of every decoded frame, even if it is not painted.
+	// Decoded reads the number of every decoded frame, even if it is not painted. The
+	// page's Content-Security-Policy is then ignored, because it forbids the probe's worker.
 	Decoded bool
 	// Cell is the barcode's cell size in pixels. Zero means that of
 	// FFmpegOptions.Barcode.
@@ -144,6 +145,9 @@ func (b *Browser) Open(url string, o PageOptions) *Page {
 	script := fmt.Sprintf("window.__settings = %s;\n%s", settings, probe)
 	err = chromedp.Do(ctx, chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: script})
+		if err == nil && o.Decoded {
+			_, err = cdp.Call(ctx, t, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true})
+		}
 		return err
 	}))
 	for retries := 5; err == nil; retries-- {

@@ -113,15 +113,28 @@
   };
 
   // Reads every frame that the decoder produces, even while nothing is painted.
-  /** @param {MediaStreamTrack} track @param {number} index */
-  const decode = async (track, index) => {
-    const reader = new MediaStreamTrackProcessor({ track, maxBufferSize: 100 }).readable.getReader();
+  /** @param {MessageEvent<{frames: ReadableStream<VideoFrame>, index: number}>} message */
+  const readFrames = async ({ data: { frames, index } }) => {
+    const reader = frames.getReader();
     for (;;) {
       const { done, value: frame } = await reader.read();
       if (done) return;
-      probe.decoded.push([performance.now(), await decodedNumber(frame), index]);
+      postMessage([performance.timeOrigin + performance.now(), await decodedNumber(frame), index]);
       frame.close();
     }
+  };
+
+  // readFrames runs in a worker, because closing a connection blocks the page's thread but not the decoders.
+  /** @type {Worker | undefined} */
+  let worker;
+  /** @param {MediaStreamTrack} track @param {number} index */
+  const decode = (track, index) => {
+    const source = `const settings = ${JSON.stringify(settings)}, decodeBits = ${decodeBits}, decodedNumber = ${decodedNumber}; onmessage = ${readFrames};`;
+    worker ??= new Worker(URL.createObjectURL(new Blob([source], { type: 'text/javascript' })));
+    worker.onmessage = ({ data: [at, barcode, connection] }) => probe.decoded.push([at - performance.timeOrigin, barcode, connection]);
+    worker.onerror = ({ message }) => probe.errors.push(`frame reader: ${message}`);
+    const frames = new MediaStreamTrackProcessor({ track, maxBufferSize: 100 }).readable;
+    worker.postMessage({ frames, index }, [frames]);
   };
 
   const pictures = new Map(); // statistics of every video element seen so far
