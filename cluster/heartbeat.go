@@ -108,6 +108,9 @@ func (t *heartbeatTracker) respond(hb heartbeat) heartbeatResponse {
 // leader gets only half of deadAfter, because it was silent for that long before an
 // election could start. If it responded more recently, its timeout runs from
 // lastResponse. See also probeFormerLeader.
+//
+// The known loads stand in for the first heartbeats. Without them, all nodes would take the
+// new leader for the only one that accepts rooms and viewers.
 func (t *heartbeatTracker) reset(members []Member, former string, lastResponse time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,14 +118,20 @@ func (t *heartbeatTracker) reset(members []Member, former string, lastResponse t
 	t.current.Version = 0 // the former leader may continue its versions
 	now := time.Now()
 	for _, m := range members {
+		hb := heartbeat{Node: m.Node, Incarnation: m.Incarnation}
+		if load, known := t.loadLocked(m.Node); known {
+			hb.Load = &load
+		}
 		at, graceEnd := now, now.Add(newLeaderGrace)
 		if m.Voter == former {
 			graceEnd = now
 			if at = now.Add(-deadAfter / 2); lastResponse.After(at) {
 				at = lastResponse
+			} else {
+				hb.Load = nil // it has probably failed
 			}
 		}
-		t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: at, graceEnd: graceEnd}
+		t.heartbeats[m.Node] = heartbeatRecord{heartbeat: hb, at: at, graceEnd: graceEnd}
 	}
 }
 
@@ -196,6 +205,10 @@ func (t *heartbeatTracker) voters() []string {
 func (t *heartbeatTracker) load(node string) (Load, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.loadLocked(node)
+}
+
+func (t *heartbeatTracker) loadLocked(node string) (Load, bool) {
 	l, ok := t.current.Loads[node]
 	return l, ok && time.Since(t.updatedAt) < 3*deadAfter
 }

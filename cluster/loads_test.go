@@ -7,7 +7,9 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -93,5 +95,54 @@ func TestLoadsOfOlderNodes(t *testing.T) {
 	_, hasFormer := tracker.load("0")
 	if _, has := tracker.load("2"); !has || hasFormer || tracker.version() != 0 {
 		t.Errorf("got %+v from an older leader, want only its loads", tracker.current)
+	}
+}
+
+// A draining leader hands over and then chooses nodes for its rooms and viewers, among those
+// whose loads it knows.
+func TestLoadsSurviveHandOver(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := startCluster(t, 3, func(c *Config) { c.Load = func() Load { return Load{CPU: 0.5} } })
+		time.Sleep(deadAfter)
+		leader, _ := leaderOf(t, nodes)
+		if err := leader.HandOver(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		for start := time.Now(); time.Since(start) < 2*deadAfter; time.Sleep(10 * time.Millisecond) {
+			for _, s := range nodes {
+				for _, other := range nodes {
+					if load, known := s.Load(other.name); !known || load.CPU != 0.5 {
+						t.Fatalf("after %v: %s lacks the load of %s", time.Since(start), s.name, other.name)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestNewLeaderDropsLoadsOfSilentNodes(t *testing.T) {
+	members := []Member{{Node: "former", Voter: "1"}, {Node: "other", Voter: "2"}}
+	for name, tc := range map[string]struct {
+		election, leading time.Duration
+		want              []string
+	}{
+		"handover":      {0, 0, []string{"former", "other"}},
+		"failed leader": {deadAfter, 0, []string{"other"}},
+		"long election": {3 * deadAfter, 0, nil},
+		"no heartbeats": {0, deadAfter, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var tracker heartbeatTracker
+				tracker.update(responseWith(map[string]Load{"former": {}, "other": {}}))
+				lastResponse := time.Now()
+				time.Sleep(tc.election)
+				tracker.reset(members, "1", lastResponse)
+				time.Sleep(tc.leading)
+				if got := slices.Sorted(maps.Keys(tracker.loads())); !slices.Equal(got, tc.want) {
+					t.Errorf("got the loads of %v, want %v", got, tc.want)
+				}
+			})
+		})
 	}
 }
