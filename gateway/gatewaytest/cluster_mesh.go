@@ -3,12 +3,10 @@
 package gatewaytest
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -25,7 +23,6 @@ type mesh struct {
 }
 
 type meshNode struct {
-	name   string
 	number int
 	ns     *Namespace
 }
@@ -34,6 +31,8 @@ const (
 	publicNet = "10.7.1"
 	// The private network is 10.7.2. Each Readdress moves it to the next one.
 	meshNet = 2
+	// maxMeshNodes is the number of public addresses below that of the clients.
+	maxMeshNodes = 249
 )
 
 func newMesh(t testing.TB) *mesh {
@@ -82,8 +81,8 @@ func (m *mesh) join(name string, number int) (*Namespace, *Link) {
 		// This fails if another test still uses the directory.
 		_ = os.Remove(filepath.Dir(dir))
 	})
-	m.nodes = append(m.nodes, meshNode{name, number, n})
-	m.writeHosts()
+	m.nodes = append(m.nodes, meshNode{number, n})
+	m.writeHosts(n)
 	return n, link
 }
 
@@ -92,20 +91,16 @@ func (m *mesh) address(number int) netip.Prefix {
 	return netip.MustParsePrefix(fmt.Sprintf("10.7.%d.%d/24", meshNet+m.moves, number))
 }
 
-// writeHosts writes the hosts file of every node. It writes in place, because a running
+// writeHosts writes the hosts file of a namespace. It also lists the nodes that may be added
+// later, because Go's resolver caches the file for 5 s. It writes in place, because a running
 // process sees only the file that was mounted at its start.
-func (m *mesh) writeHosts() {
+func (m *mesh) writeHosts(n *Namespace) {
 	m.t.Helper()
-	var text strings.Builder
-	text.WriteString("127.0.0.1 localhost\n")
-	for _, n := range m.nodes {
-		fmt.Fprintf(&text, "%s %s\n", m.address(n.number).Addr(), n.name)
+	text := []byte("127.0.0.1 localhost\n")
+	for number := 1; number <= maxMeshNodes; number++ {
+		text = fmt.Appendf(text, "%s n%d\n", m.address(number).Addr(), number)
 	}
-	var errs []error
-	for _, n := range m.nodes {
-		errs = append(errs, os.WriteFile(filepath.Join("/etc/netns", n.ns.Name, "hosts"), []byte(text.String()), 0o644))
-	}
-	if err := errors.Join(errs...); err != nil {
+	if err := os.WriteFile(filepath.Join("/etc/netns", n.Name, "hosts"), text, 0o644); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -119,8 +114,8 @@ func (c *Cluster) Readdress() {
 	for _, n := range m.nodes {
 		m.lab.run("-n", n.ns.Name, "addr", "flush", "dev", "mesh", "scope", "global")
 		m.lab.run("-n", n.ns.Name, "addr", "add", m.address(n.number).String(), "dev", "mesh")
+		m.writeHosts(n.ns)
 	}
-	m.writeHosts()
 }
 
 // Cut disconnects a node from the private network. Clients can still reach it.
