@@ -93,6 +93,7 @@ func startDistantCluster(t *testing.T, sites ...string) *distantCluster {
 
 func (c *distantCluster) configure(cfg *Config) {
 	joining(c.nodes[:3], 3)(cfg)
+	cfg.Load = func() Load { return Load{CPU: 0.5} }
 	cfg.Log = slog.New(slog.NewTextHandler(testlog.Output(c.t), nil)).With("at", cfg.Node)
 	cfg.OnChange = func(change Change) {
 		c.mu.Lock()

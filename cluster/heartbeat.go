@@ -60,6 +60,7 @@ type heartbeatTracker struct {
 	current    loadTable            // the last response received or, on the leader, the one to send
 	updatedAt  time.Time            // when current was set
 	deadSince  map[uint64]time.Time // when each incarnation was first seen dead
+	handedOver bool                 // the former leader has responded since reset
 }
 
 // deadFor returns how long this leader has known that m is dead, or 0 if it is not.
@@ -114,7 +115,7 @@ func (t *heartbeatTracker) respond(hb heartbeat) heartbeatResponse {
 func (t *heartbeatTracker) reset(members []Member, former string, lastResponse time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heartbeats, t.deadSince = map[string]heartbeatRecord{}, nil
+	t.heartbeats, t.deadSince, t.handedOver = map[string]heartbeatRecord{}, nil, false
 	t.current.Version = 0 // the former leader may continue its versions
 	now := time.Now()
 	for _, m := range members {
@@ -127,18 +128,18 @@ func (t *heartbeatTracker) reset(members []Member, former string, lastResponse t
 			graceEnd = now
 			if at = now.Add(-deadAfter / 2); lastResponse.After(at) {
 				at = lastResponse
-			} else {
-				hb.Load = nil // it has probably failed
 			}
 		}
 		t.heartbeats[m.Node] = heartbeatRecord{heartbeat: hb, at: at, graceEnd: graceEnd}
 	}
 }
 
-// extendGrace gives a node newLeaderGrace, unless it has sent a heartbeat since reset.
+// extendGrace records that the former leader is alive, and gives it newLeaderGrace unless it
+// has sent a heartbeat since reset.
 func (t *heartbeatTracker) extendGrace(node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.handedOver = true
 	if h := t.heartbeats[node]; !h.graceEnd.IsZero() {
 		h.graceEnd = time.Now().Add(newLeaderGrace)
 		t.heartbeats[node] = h
@@ -213,13 +214,14 @@ func (t *heartbeatTracker) loadLocked(node string) (Load, bool) {
 	return l, ok && time.Since(t.updatedAt) < 3*deadAfter
 }
 
-// loads returns the load of every node with a recent heartbeat.
+// loads returns the load of every node with a recent heartbeat. After a handover it includes
+// the nodes that are still connecting. After a failure, those may have failed too.
 func (t *heartbeatTracker) loads() map[string]Load {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	loads := map[string]Load{}
 	for node, h := range t.heartbeats {
-		if h.Load != nil && time.Since(h.at) < deadAfter {
+		if h.Load != nil && (time.Since(h.at) < deadAfter || t.handedOver && time.Now().Before(h.graceEnd)) {
 			loads[node] = *h.Load
 		}
 	}

@@ -102,18 +102,21 @@ func TestLoadsOfOlderNodes(t *testing.T) {
 // whose loads it knows.
 func TestLoadsSurviveHandOver(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		nodes := startCluster(t, 3, func(c *Config) { c.Load = func() Load { return Load{CPU: 0.5} } })
-		time.Sleep(deadAfter)
-		leader, _ := leaderOf(t, nodes)
-		if err := leader.HandOver(t.Context(), ""); err != nil {
+		c := startDistantCluster(t, "a", "a", "b")
+		near, far := c.nodes[:2], c.nodes[2]
+		c.stop(far) // so that a near node leads
+		leaderOf(t, near)
+		far.start(t, c.configure)
+		c.settle()
+		time.Sleep(100 * time.Second) // idle connections are closed
+		leader, others := leaderOf(t, near)
+		if err := leader.HandOver(t.Context(), others[0].name); err != nil {
 			t.Fatal(err)
 		}
-		for start := time.Now(); time.Since(start) < 2*deadAfter; time.Sleep(10 * time.Millisecond) {
-			for _, s := range nodes {
-				for _, other := range nodes {
-					if load, known := s.Load(other.name); !known || load.CPU != 0.5 {
-						t.Fatalf("after %v: %s lacks the load of %s", time.Since(start), s.name, other.name)
-					}
+		for start := time.Now(); time.Since(start) < newLeaderGrace; time.Sleep(10 * time.Millisecond) {
+			for _, s := range c.nodes {
+				if _, known := leader.Load(s.name); !known {
+					t.Fatalf("after %v: %s lacks the load of %s", time.Since(start), leader.name, s.name)
 				}
 			}
 		}
@@ -123,13 +126,15 @@ func TestLoadsSurviveHandOver(t *testing.T) {
 func TestNewLeaderDropsLoadsOfSilentNodes(t *testing.T) {
 	members := []Member{{Node: "former", Voter: "1"}, {Node: "other", Voter: "2"}}
 	for name, tc := range map[string]struct {
+		formerResponds    bool
 		election, leading time.Duration
 		want              []string
 	}{
-		"handover":      {0, 0, []string{"former", "other"}},
-		"failed leader": {deadAfter, 0, []string{"other"}},
-		"long election": {3 * deadAfter, 0, nil},
-		"no heartbeats": {0, deadAfter, nil},
+		"handover":             {true, 0, 2 * deadAfter, []string{"former", "other"}},
+		"long after handover":  {true, 0, newLeaderGrace, nil},
+		"failure":              {false, deadAfter, deadAfter / 2, []string{"other"}},
+		"long after a failure": {false, deadAfter, deadAfter, nil},
+		"long election":        {false, 3 * deadAfter, 0, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -138,6 +143,9 @@ func TestNewLeaderDropsLoadsOfSilentNodes(t *testing.T) {
 				lastResponse := time.Now()
 				time.Sleep(tc.election)
 				tracker.reset(members, "1", lastResponse)
+				if tc.formerResponds {
+					tracker.extendGrace("former")
+				}
 				time.Sleep(tc.leading)
 				if got := slices.Sorted(maps.Keys(tracker.loads())); !slices.Equal(got, tc.want) {
 					t.Errorf("got the loads of %v, want %v", got, tc.want)
