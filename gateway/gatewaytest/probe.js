@@ -129,7 +129,8 @@
   let worker;
   /** @param {MediaStreamTrack} track @param {number} index */
   const decode = (track, index) => {
-    const source = `const settings = ${JSON.stringify(settings)}, decodeBits = ${decodeBits}, decodedNumber = ${decodedNumber}; onmessage = ${readFrames};`;
+    const source = `const settings = ${JSON.stringify(settings)}, decodeBits = ${decodeBits}, decodedNumber = ${decodedNumber};
+      onmessage = (message) => (${readFrames})(message).catch(reportError);`;
     worker ??= new Worker(URL.createObjectURL(new Blob([source], { type: 'text/javascript' })));
     worker.onmessage = ({ data: [at, barcode, connection] }) => probe.decoded.push([at - performance.timeOrigin, barcode, connection]);
     worker.onerror = ({ message }) => probe.errors.push(`frame reader: ${message}`);
