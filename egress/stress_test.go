@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pion/rtcp"
@@ -28,9 +29,13 @@ import (
 // the order that the package comment promises, and nothing may be sent after Close.
 func TestStress(t *testing.T) {
 	t.Run("one by one", func(t *testing.T) {
-		w := &fakeNetwork{}
-		s := newStress(t, func(int) *stressClient { return w.newClient(t) }, w, w)
-		s.run(w.close)
+		// In virtual time, the tracks do not run ahead of a sender that waits for a processor,
+		// so maxReorder does not depend on the machine's load.
+		synctest.Test(t, func(t *testing.T) {
+			w := &fakeNetwork{}
+			s := newStress(t, func(int) *stressClient { return w.newClient(t) }, w, w)
+			s.run(w.close)
+		})
 	})
 	t.Run("kernel sockets", func(t *testing.T) {
 		var sockets []PacketWriter
