@@ -149,3 +149,41 @@ func TestReplayLeavesNoTimestampDebt(t *testing.T) {
 		}
 	})
 }
+
+// A receiver that delivers packets in order cannot use the replay until earlier gaps are filled.
+func TestRetransmissionAcrossAReplay(t *testing.T) {
+	for name, tc := range map[string]struct {
+		restarted bool
+		want      int
+	}{
+		"same keyframe":              {want: 1},
+		"restarted sequence numbers": {restarted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, v, client := start(t, gcm, defaultStreams())
+				s, src := v.Stream("video"), newTrack(90000)
+				backlog := []*Packet{src.key(base, 3000, "k"), src.packet(base+1, 6000, "lost")}
+				s.Bind(src, videoFormat, backlog)
+				time.Sleep(paceTick)
+				lost := client.takeRTP(videoSSRC)[1]
+				if tc.restarted {
+					backlog = []*Packet{src.key(base, 9000, "k"), src.packet(base+1, 12000, "other")}
+				}
+				s.Bind(src, videoFormat, backlog)
+				time.Sleep(2 * paceTick)
+				client.take()
+				client.nack(v, videoSSRC, lost.SequenceNumber)
+				got := client.takeRTP(videoRTX)
+				if len(got) != tc.want {
+					t.Fatalf("got %d retransmissions, want %d", len(got), tc.want)
+				}
+				for _, p := range got {
+					if string(p.Payload[2:]) != "lost" || p.Timestamp != lost.Timestamp {
+						t.Errorf("got %q at %d, want the lost packet at %d", p.Payload[2:], p.Timestamp, lost.Timestamp)
+					}
+				}
+			})
+		})
+	}
+}

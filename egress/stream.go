@@ -47,6 +47,7 @@ type binding struct {
 	first   uint64       // its sequence number
 	newest  uint64       // highest sequence number seen
 	offset  uint32       // outgoing minus incoming timestamp
+	keyTS   uint32       // incoming timestamp of the keyframe sent last
 	overlap overlap      // frames that get a larger offset
 	shift   pictureShift // offset for picture IDs
 	times   sourceTimes
@@ -160,8 +161,10 @@ func (s *Stream) bind(src Source, f Format, backlog []*Packet, request bool) {
 		return
 	}
 	s.flushQueue(out, now)
+	if !s.current.repeatedBy(src, backlog) {
+		s.past.invalidate(src)
+	}
 	s.endBinding()
-	s.past.invalidate(src)
 	s.current = b
 	s.setFlow(v.shard.scheduler.join(src, s.kind))
 	s.waitKey = s.kind == "video" && len(backlog) == 0
@@ -357,6 +360,7 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	}
 	if p.Key { // its parameter sets may have gone ahead
 		s.keyStart = max(s.keyStart, min(s.frameStart, index))
+		b.keyTS = p.Timestamp
 	}
 	s.sent = true
 	s.packets++
