@@ -28,14 +28,13 @@ import (
 // output. No index may be used for two different packets, first transmissions must keep
 // the order that the package comment promises, and nothing may be sent after Close.
 func TestStress(t *testing.T) {
-	t.Run("one by one", func(t *testing.T) {
-		// In virtual time, the tracks do not run ahead of a sender that waits for a processor,
-		// so maxReorder does not depend on the machine's load.
-		synctest.Test(t, func(t *testing.T) {
-			w := &fakeNetwork{}
-			s := newStress(t, func(int) *stressClient { return w.newClient(t) }, w, w)
-			s.run(w.close)
-		})
+	oneByOne := func(t *testing.T, w *fakeNetwork) {
+		t.Helper()
+		newStress(t, func(int) *stressClient { return w.newClient(t) }, w, w).run(w.close)
+	}
+	t.Run("one by one", func(t *testing.T) { oneByOne(t, &fakeNetwork{}) })
+	t.Run("virtual time", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { oneByOne(t, &fakeNetwork{virtual: true}) })
 	})
 	t.Run("kernel sockets", func(t *testing.T) {
 		var sockets []PacketWriter
@@ -69,6 +68,7 @@ type stressClient struct {
 	addrs   [2]netip.AddrPort
 	conns   []*net.UDPConn // nil for a fakeNetwork
 	ordered bool           // the path preserves order
+	virtual bool           // the test runs in virtual time
 
 	mu      sync.Mutex // guards the fields below
 	in, out *srtp.Context
@@ -80,7 +80,8 @@ type stressClient struct {
 	strict bool
 }
 
-// maxReorder is the most packets by which one may be overtaken.
+// maxReorder is the most packets by which one may be overtaken in virtual time. In real time,
+// the tracks run ahead of a sender for as long as it waits for a processor.
 const maxReorder = 4 * shardMessages
 
 // clientStream holds the packets received on one SSRC.
@@ -143,7 +144,7 @@ func (e *stressClient) arrived(b []byte) {
 		if p.SSRC == videoRTX {
 			e.t.Errorf("retransmission %d came twice", index)
 		}
-	case index < s.newest && e.ordered && (e.strict || s.newest-index > maxReorder):
+	case index < s.newest && e.ordered && (e.strict || e.virtual && s.newest-index > maxReorder):
 		e.t.Errorf("SSRC %x: %d comes after %d", p.SSRC, index, s.newest)
 	}
 	s.newest = max(s.newest, index)
@@ -223,12 +224,13 @@ type fakeNetwork struct {
 	clients sync.Map // of *stressClient by netip.AddrPort
 	ports   atomic.Uint32
 	closed  atomic.Bool
+	virtual bool // see stressClient
 }
 
 func (w *fakeNetwork) newClient(t *testing.T) *stressClient {
 	t.Helper()
 	e := newStressClient(t)
-	e.ordered = true
+	e.ordered, e.virtual = true, w.virtual
 	for i := range e.addrs {
 		e.addrs[i] = netip.AddrPortFrom(viewerAddr.Addr(), uint16(w.ports.Add(1)))
 		w.clients.Store(e.addrs[i], e)
@@ -426,7 +428,7 @@ func (s *stress) runViewer(i int) {
 	bound := map[*Stream]*stressTrack{}
 	bind := func(kind string, track *stressTrack) {
 		out := v.Stream(kind)
-		if from := bound[out]; from != nil {
+		if from := bound[out]; from != nil && (from != track || mrand.N(2) == 0) { // a replay stays attached
 			from.detach(out)
 		}
 		f := audioFormat
