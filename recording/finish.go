@@ -14,6 +14,7 @@ import (
 func (a *Archive) finish(ctx context.Context, e *entry) error {
 	start, r := time.Now(), a.table.recordOf(e)
 	r.stopWaiting()
+	a.space.beginCopy()
 	err := a.createParts(ctx, e.dir, &r)
 	if err == nil {
 		if r.State, r.Error = Ready, ""; a.cfg.Store != nil {

@@ -13,10 +13,20 @@ type spaceGuard struct {
 	dir     string
 	minFree int64
 	log     *slog.Logger
-	table   *entryTable // its mutex also guards restartFree
+	table   *entryTable // its mutex also guards the fields below
 	// restartFree has the free bytes that a room needs to record again after stopOversized has
 	// stopped it. Otherwise its next recordings would use up the space of those that still run.
 	restartFree map[string]int64
+	// freeBeforeCopy is the number of bytes that were free when the latest jobFinish began.
+	freeBeforeCopy int64
+}
+
+// beginCopy must be called before a jobFinish writes anything.
+func (g *spaceGuard) beginCopy() {
+	free, _ := diskspace.Free(g.dir)
+	g.table.mu.Lock()
+	defer g.table.mu.Unlock()
+	g.freeBeforeCopy = free
 }
 
 // startReserve returns the bytes that must be free for a recording to start. Without the
@@ -58,8 +68,10 @@ func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
 		if e.State == Recording || e.State == Finishing && e.job == jobNone {
 			largest = max(largest, e.info().Bytes)
 		}
-		if e.job == jobFinish { // partly copied; either the copy or the spool files are removed soon
-			free += e.Bytes
+		if e.job == jobFinish {
+			// Either the copy or the spool files are removed soon. That returns no more
+			// than the disk has lost since the job began.
+			free += min(e.Bytes, max(0, g.freeBeforeCopy-free))
 		}
 	}
 	return free - largest, known
@@ -69,7 +81,7 @@ func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
 // is the first, and the space that was kept for its copy then goes to the others.
 func (g *spaceGuard) stopOversized() {
 	running := make(map[*entry]Manifest)
-	var copied int64  // see freeWhileFinishing; read before the disk, because the job may end in between
+	var copied int64  // the most that the running copy returns; read before the disk, because the job may end in between
 	var waiting int64 // the largest copy that has yet to start
 	g.table.mu.Lock()
 	for e := range g.table.active {

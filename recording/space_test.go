@@ -1,6 +1,11 @@
 package recording
 
-import "testing"
+import (
+	"errors"
+	"testing"
+
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
+)
 
 func TestRecordingsLeaveSpaceForFinishing(t *testing.T) {
 	g := spaceGuard{minFree: 100}
@@ -17,6 +22,32 @@ func TestRecordingsLeaveSpaceForFinishing(t *testing.T) {
 	} {
 		if got := g.mustStop(c.size, c.free, c.copied, c.waiting); got != c.stops {
 			t.Errorf("%s: got %t, want %t", name, got, c.stops)
+		}
+	}
+}
+
+func TestFinishingReturnsOnlyTheSpaceThatItTook(t *testing.T) {
+	const unit = 1 << 40 // far more than other users of the disk write meanwhile
+	dir := t.TempDir()
+	free, known := diskspace.Free(dir)
+	if !known {
+		t.Skip("needs a system that reports free disk space")
+	}
+	for name, c := range map[string]struct{ taken, returned int64 }{
+		"before the copy, or after the spool is removed": {0, 0},
+		"half copied":               {2, 2},
+		"others have written too":   {6, 4},
+		"others have removed files": {-2, 0},
+	} {
+		g := spaceGuard{dir: dir, table: newEntryTable(nil)}
+		g.table.active[&entry{job: jobFinish, record: record{Manifest: Manifest{State: Finishing, Bytes: 4 * unit}}}] = true
+		g.beginCopy()
+		g.freeBeforeCopy += c.taken * unit
+		if err := g.checkSpace(free + (c.returned-1)*unit); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if err := g.checkSpace(free + (c.returned+1)*unit); !errors.Is(err, ErrNoSpace) {
+			t.Errorf("%s: got %v, want %v", name, err, ErrNoSpace)
 		}
 	}
 }
