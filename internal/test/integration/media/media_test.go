@@ -16,26 +16,29 @@ import (
 // come from the keyframe cache.
 func TestFramesArriveUnchanged(t *testing.T) {
 	t.Parallel()
-	node := gatewaytest.Start(t)
 	for _, codec := range gatewaytest.Codecs() {
 		t.Run(codec.Name, func(t *testing.T) {
 			t.Parallel()
-			room := "codec-" + codec.Name
-			p := gatewaytest.Publish(t, node.URL(), room, 45, codec)
-			fixture.WaitLive(t, node.URL(), room)
-			testwait.Eventually(t, "20 frames sent", func() bool { return p.Sent(codec.Name, 20) != nil })
-			v := gatewaytest.View(t, node.URL(), room, codec)
-			next := -1
-			for range 100 {
-				f := fixture.NextFrame(t, v)
-				if next >= 0 && f.Number != next {
-					t.Fatalf("got frame %d after %d", f.Number, next-1)
+			// In real time, a busy machine can delay the cached frames until the node skips to the next keyframe.
+			sim.Run(t, func(t *testing.T) {
+				node := gatewaytest.Start(t)
+				room := "codec-" + codec.Name
+				p := gatewaytest.Publish(t, node.URL(), room, 45, codec)
+				fixture.WaitLive(t, node.URL(), room)
+				testwait.Eventually(t, "20 frames sent", func() bool { return p.Sent(codec.Name, 20) != nil })
+				v := gatewaytest.View(t, node.URL(), room, codec)
+				next := -1
+				for range 100 {
+					f := fixture.NextFrame(t, v)
+					if next >= 0 && f.Number != next {
+						t.Fatalf("got frame %d after %d", f.Number, next-1)
+					}
+					next = f.Number + 1
+					if want := p.Sent(codec.Name, f.Number); !bytes.Equal(f.Data, want) {
+						t.Fatalf("frame %d differs: got %d bytes, sent %d", f.Number, len(f.Data), len(want))
+					}
 				}
-				next = f.Number + 1
-				if want := p.Sent(codec.Name, f.Number); !bytes.Equal(f.Data, want) {
-					t.Fatalf("frame %d differs: got %d bytes, sent %d", f.Number, len(f.Data), len(want))
-				}
-			}
+			})
 		})
 	}
 }
