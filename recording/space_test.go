@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 func TestRecordingsLeaveSpaceForFinishing(t *testing.T) {
@@ -31,7 +32,7 @@ func TestFinishingReturnsOnlyTheSpaceThatItTook(t *testing.T) {
 	dir := t.TempDir()
 	free, known := diskspace.Free(dir)
 	if !known {
-		t.Skip("needs a system that reports free disk space")
+		testenv.Missing(t, "a system that reports free disk space")
 	}
 	for name, c := range map[string]struct{ taken, returned int64 }{
 		"before the copy, or after the spool is removed": {0, 0},
