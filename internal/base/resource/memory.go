@@ -12,6 +12,9 @@ type Memory struct{ Used, Limit uint64 }
 // most 128 MiB.
 func (m Memory) Reserve() uint64 { return min(m.Limit/8, 128<<20) }
 
+// LessReserve returns what a limit of the whole process leaves for the runtime. Zero means none.
+func LessReserve(limit uint64) uint64 { return limit - Memory{Limit: limit}.Reserve() }
+
 // Runtime is the memory of the Go runtime, in bytes.
 type Runtime struct {
 	Mapped uint64 // obtained from the system
@@ -53,7 +56,7 @@ func (c Cgroups) Budget(r Runtime) Memory {
 	if group, ok := c.Memory(); ok {
 		m.Limit = max(1, minus(group.Limit, group.Reserve()+minus(group.Used, r.Total)))
 	}
-	return m.Within(c.mappable(r))
+	return m.Within(c.Mappable(r))
 }
 
 // Within returns m with the lower of its limit and another one; zero means none.

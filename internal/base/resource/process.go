@@ -5,9 +5,9 @@ import "strings"
 // Physical returns the machine's memory in bytes, or 0 if that is unknown.
 func (c Cgroups) Physical() uint64 { return column(read(c.Proc, "meminfo"), "MemTotal:") << 10 }
 
-// mappable returns what RLIMIT_DATA and RLIMIT_AS leave for the runtime, or 0 if neither
+// Mappable returns what RLIMIT_DATA and RLIMIT_AS leave for the runtime, or 0 if neither
 // is set. They count address space, also that of memory which was returned to the system.
-func (c Cgroups) mappable(r Runtime) uint64 {
+func (c Cgroups) Mappable(r Runtime) uint64 {
 	var m Memory
 	limits := read(c.Proc, "self/limits")
 	for name, usage := range map[string]string{"Max data size": "VmData:", "Max address space": "VmSize:"} {

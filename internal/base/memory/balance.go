@@ -1,0 +1,230 @@
+package memory
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	// tickInterval is how often the process is measured and allowances recover.
+	tickInterval = time.Second
+	// limitsTicks is the number of ticks between two readings of the limits.
+	limitsTicks = 5
+	// minRecovered is the allowance in bytes from which doubling begins.
+	minRecovered = 1 << 20
+)
+
+// Run makes the largest caller give way whenever memory is short, until ctx is done.
+func (l *Ledger) Run(ctx context.Context) {
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	var again <-chan time.Time // nil unless memory is short
+	for ticks := 0; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.wake:
+		case <-again:
+		case <-ticker.C:
+			ticks++
+			if ticks%limitsTicks == 0 {
+				l.readLimits()
+			}
+			l.measure()
+			l.recover()
+		}
+		wasShort := again != nil
+		again = nil
+		if pause, room := l.balance(); pause > 0 {
+			again = time.After(pause)
+			if !wasShort {
+				l.cfg.Log.Debug("memory is short", "largest_room", room, "bytes", l.load(), "limit", l.limit.Load())
+			}
+		}
+	}
+}
+
+// balance takes one step against a shortage. It returns the time until the next step, or 0 if
+// memory is not short, and the room of the largest account that gives way.
+func (l *Ledger) balance() (pause time.Duration, room string) {
+	l.mu.Lock()
+	if !l.isShort() {
+		l.wakeAt.Store(l.shortAt())
+		l.mu.Unlock()
+		return 0, ""
+	}
+	held := l.rank()
+	if len(held) > 0 {
+		room = slices.MaxFunc(held, byLoad).owner.Room
+	}
+	shrinks := l.shrink(held)
+	pause = l.rankingInterval()
+	l.mu.Unlock()
+	for _, shrink := range shrinks {
+		shrink()
+	}
+	for l.load() > l.limit.Load() {
+		if !l.endLargest(l.excess) {
+			break
+		}
+	}
+	// Ended work may take a moment to free its memory, and must not keep waking Run meanwhile.
+	limit := l.limit.Load()
+	l.wakeAt.Store(max(limit, l.load()+limit/32))
+	return pause, room
+}
+
+func byLoad(a, b entry) int { return cmp.Compare(a.load, b.load) }
+
+// isShort reports whether the largest caller has to give way. l.mu is held.
+func (l *Ledger) isShort() bool { return l.load() > l.shortAt() || l.pressure >= High }
+
+// rankingInterval returns how long a ranking is used, which keeps its cost at a few percent of a
+// core. l.mu is held.
+func (l *Ledger) rankingInterval() time.Duration {
+	return 50*time.Millisecond + time.Duration(l.count)*40*time.Microsecond
+}
+
+// entries returns all accounts. l.mu is held.
+func (l *Ledger) entries() []entry {
+	entries := make([]entry, 0, l.count)
+	for _, room := range l.rooms {
+		attribute(room)
+		for a := range room {
+			entries = append(entries, entry{a, a.load()})
+		}
+	}
+	return entries
+}
+
+// rank sets l.largest and returns its accounts. l.mu is held.
+func (l *Ledger) rank() (held []entry) {
+	l.largest, held = largestCaller(l.entries())
+	l.ranked = time.Now()
+	if l.load() <= l.shortAt() && l.isTooSmallToBlame(l.largest) {
+		l.largest, held = caller{}, nil
+	}
+	return held
+}
+
+// isTooSmallToBlame reports whether a caller holds too little to explain why the process is near
+// its limit although the ledger is not.
+func (l *Ledger) isTooSmallToBlame(c caller) bool { return c.load < l.limit.Load()/32 }
+
+// check returns ErrShort if the owner of an account may not start new work. l.mu is held.
+func (l *Ledger) check(a *Account) error {
+	if !l.isShort() {
+		return nil
+	}
+	if time.Since(l.ranked) >= l.rankingInterval() {
+		l.rank()
+	}
+	// A node that is filled by many small callers is simply full. None is ended for a newcomer.
+	limit := l.limit.Load()
+	if full := l.load() > limit/10*9 && l.largest.load < limit/8; full || l.largest.includes(a.owner) {
+		l.refused++
+		return ErrShort
+	}
+	return nil
+}
+
+// shrink halves the allowances of accounts, or withdraws them if the ledger is full. It returns the
+// callbacks to run. l.mu is held.
+func (l *Ledger) shrink(held []entry) (shrinks []func()) {
+	full := l.load() > l.limit.Load() || l.pressure == Critical
+	for _, e := range held {
+		for p := range e.withParts() {
+			old := p.allowance.Load()
+			allowance := min(old, p.Size()) / 2
+			if full {
+				allowance = 0
+			}
+			p.allowance.Store(allowance)
+			l.limited[p] = struct{}{}
+			if p.onShrink != nil && p.Size() > allowance {
+				shrinks = append(shrinks, p.onShrink)
+			}
+		}
+	}
+	return shrinks
+}
+
+// recover doubles the allowances of all but a caller that still has to give way.
+func (l *Ledger) recover() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	short := l.isShort()
+	for a := range l.limited {
+		if short && l.largest.includes(a.root.owner) {
+			continue
+		}
+		allowance := max(2*a.allowance.Load(), minRecovered)
+		if allowance > l.limit.Load() {
+			allowance = unlimited
+			delete(l.limited, a)
+		}
+		a.allowance.Store(allowance)
+	}
+}
+
+// excess returns by how much the accounts that have not been ended exceed the limit.
+func (l *Ledger) excess(_ caller, running int64) int64 { return running - l.limit.Load() }
+
+// endLargest ends the largest accounts of the largest caller, until they add up to the bytes that
+// goal returns or to a quarter of the caller. It reports whether it has ended any.
+func (l *Ledger) endLargest(goal func(largest caller, running int64) int64) bool {
+	l.mu.Lock()
+	entries := slices.DeleteFunc(l.entries(), func(e entry) bool { return e.ended })
+	var running int64
+	for _, e := range entries {
+		running += e.load
+	}
+	largest, held := largestCaller(entries)
+	slices.SortFunc(held, func(a, b entry) int { return byLoad(b, a) })
+	var ends []func()
+	var room string
+	for left := min(goal(largest, running), largest.load/4+1); left > 0 && len(held) > 0; held = held[1:] {
+		e := held[0]
+		for p := range e.withParts() {
+			if p.onEnd != nil {
+				ends, e.ended = append(ends, p.onEnd), true
+			}
+		}
+		if e.ended {
+			left, room = left-e.load, cmp.Or(room, e.owner.Room)
+			l.ended++
+		}
+	}
+	l.mu.Unlock()
+	if len(ends) == 0 {
+		return false
+	}
+	l.cfg.Log.Warn("memory is used up: ending work of the caller that holds the most", "room", room, "caller_bytes", largest.load, "limit", l.limit.Load())
+	for _, end := range ends {
+		end()
+	}
+	return true
+}
+
+// measure is the last resort against memory that no account explains. The largest caller gives
+// way as if the ledger were short, and loses sessions if the pressure stays critical.
+func (l *Ledger) measure() {
+	if l.cfg.Measure == nil {
+		return
+	}
+	pressure := l.cfg.Measure()
+	l.mu.Lock()
+	lasting := l.pressure == Critical && pressure == Critical
+	l.pressure = pressure
+	l.mu.Unlock()
+	if lasting {
+		l.endLargest(func(largest caller, _ int64) int64 {
+			if l.isTooSmallToBlame(largest) {
+				return 0
+			}
+			return largest.load
+		})
+	}
+}
