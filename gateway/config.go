@@ -108,6 +108,8 @@ type Config struct {
 	MaxPublications int `name:"max-publications" group:"Limits" default:"16" placeholder:"N" help:"Maximum number of publications in a room that sets no limit of its own. 0: no limit."`
 	MaxViewers      int `name:"max-viewers" group:"Limits" default:"0" placeholder:"N" help:"Maximum number of viewers in a room that sets no limit of its own. 0: no limit."`
 
+	MemoryLimit Size `name:"memory-limit" group:"Limits" default:"0" placeholder:"SIZE" help:"Memory that the node and its ffmpeg processes may use together. When it is short, the caller that holds the most gives way. 0: the limit of the container, or else the memory of the machine."`
+
 	MaxEgress string `name:"max-egress" group:"Limits" default:"0" placeholder:"RATE" help:"Outgoing bit rate, with headers, up to which viewers are admitted, such as 900Mbit for a link of 1 Gbit/s. 0: learn it when the link is full."`
 
 	Adapt     string `name:"adapt" group:"Clients" default:"on" enum:"on,off,trace" placeholder:"MODE" help:"on: send each viewer the best video layer that its bandwidth allows, down to audio only. off: always send the best layer. trace: like on, and log every decision, about twenty lines per second per viewer."`

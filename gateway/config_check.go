@@ -93,7 +93,7 @@ func (c *Config) checkProxies() error {
 	if c.ProxyProtocol && len(c.TrustedProxies) == 0 {
 		errs = append(errs, errors.New("proxy-protocol: set --trusted-proxies to the addresses that send the header"))
 	}
-	errs = append(errs, checkHTTPMemory(c))
+	errs = append(errs, checkHTTPMemory(c), checkMemoryLimit(c))
 	if c.HTTPIdleTimeout < 0 {
 		errs = append(errs, errors.New("http-idle-timeout: must not be negative"))
 	}

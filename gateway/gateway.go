@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/listener"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
@@ -47,6 +48,7 @@ type Gateway struct {
 	url string // the public base URL, without a trailing slash
 
 	// The components, in the order in which New creates them.
+	memory        *memory.Ledger
 	secrets       *secrets
 	pages         *web.Pages
 	node          *node.Node
@@ -105,6 +107,7 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 	}
 	ctx := context.Background() //nolint:forbidigo // the released signature has none; each step has its own timeout
 	g := &Gateway{cfg: cfg, log: log, ready: make(chan struct{})}
+	g.memory = g.newLedger()
 	g.startupFiles.add(cfg.reloadedFiles()...)
 	// The registry opens before the sockets. A second node on the same directory then
 	// reports that and not a port conflict, and clients never see an empty registry.

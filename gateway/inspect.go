@@ -5,7 +5,7 @@ import "github.com/sluicemedia/sluice/internal/analytics/schema"
 // showComponents shows a test the components whose state the HTTP API does not expose.
 func (g *Gateway) showComponents() {
 	if e := g.cfg.Env; e != nil && e.Inspect != nil {
-		for _, c := range []any{g.node, g.access, g.outbox, g.turn, g.whip, g.whep, g.admission, g.drainer, g.api, g.audience, &g.features} {
+		for _, c := range []any{g.memory, g.node, g.access, g.outbox, g.turn, g.whip, g.whep, g.admission, g.drainer, g.api, g.audience, &g.features} {
 			e.Inspect(c)
 		}
 	}

@@ -74,12 +74,13 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 }
 
 func (g *Gateway) gate() *gate.Gate {
-	return &gate.Gate{Access: g.access, Admission: g.admission, Participants: g.participants, Link: g.uplink, Rooms: g.sfu}
+	return &gate.Gate{Access: g.access, Admission: g.admission, Participants: g.participants, Link: g.uplink, Rooms: g.sfu, Memory: g.memory}
 }
 
 // adminHandler returns the handler of the --admin listener.
 func (g *Gateway) adminHandler() http.Handler {
 	sources := []metrics.Source{
+		metrics.Memory(g.memory),
 		g.node.Collect, g.api.Collect, g.http.Collect, g.certs.Collect, g.turn.Collect, g.roomLog.Collect, g.outbox.Collect, g.record.Collect,
 		metrics.Rooms(g.sfu), metrics.Sessions(g.media.Sessions), metrics.Load(g.loadStatus), g.uplink.Collect, metrics.Registry(g.node.Registry),
 		metrics.Auth(g.access.Refused, g.secrets.jwks, g.secrets.authWebhook),

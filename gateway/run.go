@@ -68,13 +68,13 @@ func (g *Gateway) wait(ctx context.Context, failed <-chan error) error {
 func (g *Gateway) startWorkers(ctx context.Context) {
 	ctx, g.stopWorkers = context.WithCancel(ctx)
 	workers := []func(context.Context){
-		g.certs.Run, g.admission.Run, g.uplink.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
+		g.memory.Run, g.certs.Run, g.admission.Run, g.uplink.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
 		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run,
 		func(context.Context) { g.media.ServeTCP() },
 	}
 	if !g.cfg.Env.IsSimulated() { // these concern the real machine
 		workers = append(workers,
-			func(ctx context.Context) { scavenger.Run(ctx, g.log) },
+			func(ctx context.Context) { scavenger.Run(ctx, g.cfg.processMemoryLimit(), g.log) },
 			func(ctx context.Context) { logHostWarnings(ctx, &g.cfg, g.log) })
 	}
 	workers = append(workers, g.features.workers()...)

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
+	"github.com/sluicemedia/sluice/internal/node/inflight"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/internal/room"
@@ -68,7 +69,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 // openHTTP opens the HTTP listeners. Their address is the default for media and TURN.
 func (g *Gateway) openHTTP(context.Context) (err error) {
 	cfg := &g.cfg
-	g.inFlight = cfg.newInFlight()
+	g.inFlight = inflight.New(int64(cfg.HTTPMemory), g.memory)
 	g.http, err = listener.Listen(listener.Config{
 		Address: cfg.HTTP, RedirectAddress: cfg.HTTPRedirect, AdminAddress: unlessOff(cfg.Admin),
 		TLS: cfg.hasTLS(), Certificates: g.certs, HTTPSOnly: cfg.HTTPSOnly, HSTS: cfg.HSTS,
@@ -108,7 +109,7 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 func (g *Gateway) openRooms(context.Context) error {
 	cfg, sessions := &g.cfg, g.media.Sessions
 	rooms := cfg.sfu(g.onRoomEvent, g.log)
-	rooms.OnLayer = g.collector.OnLayer
+	rooms.OnLayer, rooms.Memory = g.collector.OnLayer, g.memory
 	g.sfu = sfu.NewRooms(rooms, g.log)
 	g.relay = relay.New(relay.Config{Rooms: g.sfu, Node: g.node.ID, Region: cfg.Region, Log: g.log, Fanout: cfg.RelayFanout})
 	g.edges = placement.NewEdges(g.node, g.rpc, g.sfu, g.relay, g.log)

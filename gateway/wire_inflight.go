@@ -1,11 +1,6 @@
 package gateway
 
-import (
-	"cmp"
-	"errors"
-
-	"github.com/sluicemedia/sluice/internal/node/inflight"
-)
+import "errors"
 
 const minHTTPMemory = 1 << 20
 
@@ -16,18 +11,10 @@ func checkHTTPMemory(c *Config) error {
 	return nil
 }
 
-func (c *Config) newInFlight() *inflight.Budget {
-	return inflight.New(cmp.Or(int64(c.HTTPMemory), inflight.DefaultLimit()))
-}
-
-// openInFlight reports the memory of HTTP, and lets its limit follow that of the process.
+// openInFlight reports the memory of HTTP.
 func openInFlight(g *Gateway) (feature, error) {
 	g.inFlight.SetRoomCheck(g.isRoomInUse)
-	f := feature{collect: g.inFlight.Collect}
-	if g.cfg.HTTPMemory == 0 {
-		f.run = g.inFlight.FollowDefault
-	}
-	return f, nil
+	return feature{collect: g.inFlight.Collect}, nil
 }
 
 // isRoomInUse reports whether a room is registered, is live here, or belongs to another node.

@@ -14,7 +14,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
 	"github.com/sluicemedia/sluice/internal/bridge/srt"
-	"github.com/sluicemedia/sluice/internal/node/inflight"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -28,7 +27,7 @@ func openIngest(g *Gateway) (feature, error) {
 	}
 	g.ingest = ingest.New(ingest.Config{
 		Stages: g.stages(), RPC: g.rpc, Rooms: g.sfu, Sessions: g.media.Sessions, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
-		Memory: inflight.DefaultLimit() / 4, AudioBitrate: bitrate, RepairBFrames: g.cfg.RepairBFrames, Log: g.log,
+		Memory: g.memory, AudioBitrate: bitrate, RepairBFrames: g.cfg.RepairBFrames, Log: g.log,
 	})
 	g.drainer.SetEncoders(g.ingest)
 	return feature{close: g.ingest.Close, collect: g.ingest.Collect}, nil

@@ -56,6 +56,7 @@ const (
 	CauseTooMany     Cause = "too-many-streams" // more SSRCs than any encoder needs, or too many data channels
 	CauseVideoCodec  Cause = "video-codec"      // the video of another protocol cannot be forwarded
 	CauseMalformed   Cause = "stream-malformed" // the stream of another protocol is invalid or exceeds a limit
+	CauseOverloaded  Cause = "overloaded"       // the node is short of memory, and the session's caller holds the most
 	CauseDrained     Cause = "drained"          // the node is stopping
 	CauseSuperseded  Cause = "superseded"       // another node has taken over the room
 	CauseNodeLost    Cause = "node-lost"        // the node that served the session is gone
@@ -236,6 +237,10 @@ var advice = []Advice{
 	},
 	{CauseRevoked, "The token that the session was opened with was revoked.", askIssuer, askIssuer, false},
 	{CauseTooMany, "The publisher used more SSRCs than any encoder needs, or the client opened more than 16 data channels.", "Send one stream per track, without changing SSRCs. Keep one data channel open.", "", false},
+	{
+		CauseOverloaded, "The node is short of capacity, and this caller or room uses the most.",
+		"Send fewer streams or a lower bit rate, or ask the operator for a larger node.", "Close other players and try again, or ask the operator for a larger node.", false,
+	},
 	{CauseDrained, "The node was stopped.", "Connect again: another node, or the same one, takes over.", pageReconnects, false},
 	{
 		CauseSuperseded, "Another node took over the room while this node was cut off.",

@@ -76,6 +76,9 @@ func (c *keyframeCache) share() []*egress.Packet {
 	return slices.Clip(c.packets)
 }
 
+// size returns the bytes of the cached packets with their overhead.
+func (c *keyframeCache) size() int { return c.bytes + len(c.packets)*storedOverhead }
+
 // keyframe returns the first cached packet, or nil.
 func (c *keyframeCache) keyframe() *egress.Packet {
 	if len(c.packets) == 0 {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // maxRunningTracks limits the tracks of one claim that are being read, including
@@ -27,6 +29,8 @@ type ClaimConfig struct {
 	Ended func(EndReason)
 	// Relayed is set if the publisher is connected to another node.
 	Relayed *Relayed
+	// Memory is set by a gateway: the account of the publisher's session. Without it, the room is charged.
+	Memory *memory.Account
 }
 
 // EndReason is the reason why a claim ended without a call to Close.
@@ -270,8 +274,10 @@ func (c *Claim) addTrack(cfg TrackConfig, src Source, source *Track) (_ *Track, 
 	if err != nil {
 		return nil, err
 	}
+	t.openAccount()
 	defer func() {
 		if err != nil {
+			t.account.Close()
 			c.timing.drop(t.time)
 		}
 	}()
@@ -308,6 +314,7 @@ func (c *Claim) addTrack(cfg TrackConfig, src Source, source *Track) (_ *Track, 
 	r.rooms.register(t)
 	running = append(slices.Clip(running), t)
 	c.running.Store(&running)
+	t.account.OnShrink(t.shrink)
 	c.addLayer(t)
 	r.refresh(time.Now())
 	c.log.Info("track added", "kind", cfg.Kind, "codec", t.codecName(), "rid", cfg.RID, "ssrc", cfg.SSRC)
@@ -326,6 +333,7 @@ func (c *Claim) removeTrack(t *Track) {
 	}
 	c.timing.drop(t.time)
 	r.rooms.unregister(t)
+	t.account.Close()
 }
 
 // event returns an event of type t that identifies the publication and its publisher.

@@ -62,7 +62,11 @@ func (t *Track) expire(now time.Time) {
 		r.longUntil = now.Add(longRetentionHold)
 	}
 	cutoff := now.Add(-shortRetention)
-	if now.Before(r.longUntil) {
+	if allowance := t.account.Allowance(); int64(t.charged) > allowance { // the publisher has to give way
+		if int64(t.cache.size()) > allowance {
+			t.cache.reset()
+		}
+	} else if now.Before(r.longUntil) {
 		cutoff = now.Add(-longRetention)
 	}
 	keep := t.newest

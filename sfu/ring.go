@@ -13,6 +13,7 @@ import (
 type ring struct {
 	slots []atomic.Pointer[egress.Packet] // the length is a power of two
 	floor atomic.Uint64                   // packets with lower sequence numbers have expired
+	bytes int                             // of the stored packets; guarded by the track's lock
 }
 
 func (r *ring) size() uint64 { return uint64(len(r.slots)) }
@@ -36,7 +37,22 @@ func (r *ring) canStore(seq uint64) bool {
 	return !r.expired(seq) && (p == nil || p.Seq < seq)
 }
 
-func (r *ring) store(p *egress.Packet) { r.slot(p.Seq).Store(p) }
+func (r *ring) store(p *egress.Packet) { r.replace(p.Seq, p) }
+
+// replace puts p, which may be nil, in the slot of seq.
+func (r *ring) replace(seq uint64, p *egress.Packet) {
+	r.bytes += packetSize(p) - packetSize(r.slot(seq).Swap(p))
+}
+
+// skip empties the slots of the sequence numbers between newest and next. The packets in them are
+// too old to be requested, and each would keep a whole slab alive.
+func (r *ring) skip(newest, next uint64) {
+	for seq := max(newest+1, next-min(next, r.size())); seq < next; seq++ {
+		if r.slot(seq).Load() != nil {
+			r.replace(seq, nil)
+		}
+	}
+}
 
 // expire removes the packets below keep that arrived before cutoff, in sequence order.
 // newest is the highest sequence number stored. The last such frame stays, because a viewer
@@ -47,7 +63,7 @@ func (r *ring) expire(newest, keep uint64, cutoff time.Time) {
 	end := start
 	var frame *egress.Packet
 	for seq := start; seq <= min(keep, newest); seq++ {
-		p := r.slot(seq).Load() // after a jump, it can be a packet from before the jump
+		p := r.slot(seq).Load()
 		if p == nil {
 			continue
 		}
@@ -62,7 +78,7 @@ func (r *ring) expire(newest, keep uint64, cutoff time.Time) {
 		if p := r.slot(seq).Load(); p != nil {
 			floor = max(floor, p.Seq+1)
 			r.floor.Store(floor)
-			r.slot(seq).Store(nil)
+			r.replace(seq, nil)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/internal/base/dispatch"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // Errors returned by Rooms, Claim and Subscription.
@@ -86,6 +87,9 @@ type Config struct {
 	// OnLayer, if not nil, is called like OnEvent for each change of a viewer's layer after
 	// its first. Unlike LayerChanged, it does not merge changes that follow each other quickly.
 	OnLayer func(session string, before, after Layer)
+
+	// Memory is set by a gateway, which charges the packets of all tracks to it.
+	Memory *memory.Ledger
 }
 
 // DefaultConfig returns the default configuration.

@@ -12,6 +12,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
@@ -76,6 +77,7 @@ type Track struct {
 	// the publisher's ID.
 	forwarded [256]egress.ExtensionKind
 
+	account   *memory.Account // for the ring and the cache
 	ring      ring
 	retention retention
 	recv      *receiver
@@ -131,6 +133,7 @@ type Track struct {
 	keyTime      uint32     // its timestamp
 	gop          gop
 	cache        keyframeCache
+	charged      int // bytes of packets; see charge
 	targets      []target
 	outs         []output // parallel to targets; fan-out iterates over this
 	// restricted is the number of targets with SVC limits.
@@ -291,6 +294,7 @@ func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 		t.forward(p)
 	}
 	t.expire(now)
+	t.charge()
 	t.mu.Unlock()
 	if t.kind == audio && len(p.Payload) > 0 && t.observeVoice(p, now) {
 		urgent = true
@@ -346,6 +350,7 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 
 // forward stores a packet and writes it to the viewers. The track's lock must be held.
 func (t *Track) forward(p *egress.Packet) {
+	t.ring.skip(t.newest, p.Seq)
 	t.ring.store(p)
 	t.newest = max(t.newest, p.Seq)
 	if t.predatesUnmute(p.Timestamp, p.Arrived) {

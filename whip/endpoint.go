@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
 	"github.com/sluicemedia/sluice/sfu"
@@ -107,6 +108,7 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 		Video:      slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "video" }),
 		AudioCodec: expectedCodec(offer, "audio"),
 		VideoCodec: expectedCodec(offer, "video"),
+		Memory:     memory.AccountOf(setup.Labels.Value),
 		Ended: func(reason sfu.EndReason) {
 			switch reason {
 			case sfu.EndReplaced:

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -109,6 +110,9 @@ func classify(err error) (name, detail string) {
 	}
 	if errors.Is(err, events.ErrTooManyRooms) {
 		return "too-many-listeners", "Create the room first, or try again in a minute (" + err.Error() + ")."
+	}
+	if errors.Is(err, memory.ErrShort) {
+		return "overloaded", "The node is short of memory, and this caller or room holds the most. Close a session, or retry later."
 	}
 	if e, ok := errors.AsType[*jsonbody.Error](err); ok {
 		return "json-malformed", e.Detail

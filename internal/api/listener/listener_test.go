@@ -61,7 +61,7 @@ func TestIdleTimeout(t *testing.T) {
 		time.Hour:         {Proxies: proxyRanges(), IdleTimeout: time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cfg.Log, cfg.InFlight = slog.New(slog.DiscardHandler), inflight.New(1<<20)
+			cfg.Log, cfg.InFlight = slog.New(slog.DiscardHandler), inflight.New(1<<20, nil)
 			srv := cfg.newPublicServer(http.NotFoundHandler())
 			defer srv.Close()
 			listener := make(pipeListener)

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/analytics"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -48,6 +49,11 @@ type Client struct {
 
 	caller access.Principal
 	grant  auth.Grant
+}
+
+// Owner returns who is charged for the client's memory.
+func (c Client) Owner() memory.Owner {
+	return memory.Owner{Holder: c.caller.Holder(c.Room, ratelimit.Subnet(c.Remote)), Room: c.Room}
 }
 
 // Authorize checks the names and the key of a request.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
@@ -49,6 +50,7 @@ type converter struct {
 	emit    func(pts time.Duration, packet []byte)
 	log     *slog.Logger
 	in      chan bridge.Frame
+	account *memory.Account // for the frames in the queue
 	failing atomic.Bool
 }
 
@@ -56,9 +58,13 @@ type converter struct {
 func (c *converter) write(f bridge.Frame) {
 	select {
 	case c.in <- f:
+		c.account.Add(int64(cap(f.Data)))
 	default:
 	}
 }
+
+// dequeued refunds a frame that has left the queue.
+func (c *converter) dequeued(f bridge.Frame) { c.account.Add(-int64(cap(f.Data))) }
 
 // run converts until ctx is done.
 func (c *converter) run(ctx context.Context) {
@@ -66,6 +72,7 @@ func (c *converter) run(ctx context.Context) {
 		var first bridge.Frame
 		select {
 		case first = <-c.in:
+			c.dequeued(first)
 		case <-ctx.Done():
 			return
 		}
@@ -84,7 +91,7 @@ func (c *converter) run(ctx context.Context) {
 			return
 		}
 		for pause > 0 && len(c.in) > 0 { // too late to be played
-			<-c.in
+			c.dequeued(<-c.in)
 		}
 	}
 }
@@ -138,6 +145,7 @@ func (c *converter) feed(ctx context.Context, to io.Writer, first bridge.Frame) 
 		paused.Reset(converterStall - time.Second) // before the watchdog blames ffmpeg
 		select {
 		case f = <-c.in:
+			c.dequeued(f)
 		case <-paused.C:
 			return errInterrupted
 		case <-ctx.Done():

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -23,6 +23,8 @@ const (
 	// Limits of what waits for a slow owner. Beyond them the session is given up and opened again.
 	maxQueuedFrames = 1024
 	maxQueuedBytes  = 2 * bridge.MaxFrameSize
+	// messageSize is about the bytes of a frameMessage in the queue, without its data.
+	messageSize = 80
 	// endTimeout limits the wait for the last messages of a session.
 	endTimeout = 500 * time.Millisecond
 )
@@ -32,7 +34,7 @@ type forwarder struct {
 	formats formats
 	queue   chan frameMessage
 	queued  atomic.Int64 // bytes
-	account *account     // an eviction costs the session, but not the encoder's connection
+	account *memory.Account
 	moves   chan url.Values
 	abort   func()
 	running sync.WaitGroup
@@ -41,14 +43,16 @@ type forwarder struct {
 }
 
 // forward opens a session on another node. ctx limits only the wait for its decision.
-func forward(ctx context.Context, transport http.RoundTripper, m *memory, node string, h hello) (*forwarder, error) {
+func forward(ctx context.Context, transport http.RoundTripper, owner *memory.Account, node string, h hello) (*forwarder, error) {
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	body, w := io.Pipe()
 	f := &forwarder{
 		formats: formats{}, queue: make(chan frameMessage, maxQueuedFrames), moves: make(chan url.Values, 1), done: make(chan struct{}),
 		cause: session.CauseNodeLost, abort: func() { cancel(); _ = body.Close() },
 	}
-	f.account = m.open(ratelimit.Subnet(h.Request.Remote), f.abort)
+	f.account = owner.Part(memory.Queues)
+	f.account.Set(maxQueuedFrames * messageSize)
+	f.account.OnEnd(f.abort)
 	defer context.AfterFunc(ctx, f.abort)()
 	f.running.Go(func() { _ = w.CloseWithError(f.send(lifetime, gob.NewEncoder(w), h)) })
 	accepted := make(chan struct{})
@@ -62,7 +66,7 @@ func forward(ctx context.Context, transport http.RoundTripper, m *memory, node s
 	case <-accepted:
 	case <-f.done:
 		if f.running.Wait(); err != nil {
-			f.account.close()
+			f.account.Close()
 			return nil, err
 		}
 	}
@@ -77,7 +81,7 @@ func (f *forwarder) send(ctx context.Context, e *gob.Encoder, h hello) error {
 			err = e.Encode(m)
 			size := m.size()
 			f.queued.Add(-int64(size))
-			f.account.add(-min(size, buffer)) // e keeps a buffer as large as its largest message
+			f.account.Add(-int64(min(size, buffer))) // e keeps a buffer as large as its largest message
 			buffer = max(buffer, size)
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -125,11 +129,11 @@ func (f *forwarder) call(ctx context.Context, transport http.RoundTripper, node 
 func (f *forwarder) write(_ context.Context, frame bridge.Frame) { f.enqueue(f.formats.pack(frame)) }
 
 func (f *forwarder) enqueue(m frameMessage) {
-	if f.account.evicted.Load() || len(f.queue) == cap(f.queue) || f.queued.Add(int64(m.size())) > maxQueuedBytes {
+	if len(f.queue) == cap(f.queue) || f.queued.Add(int64(m.size())) > maxQueuedBytes {
 		f.abort()
 		return
 	}
-	f.account.add(m.size())
+	f.account.Add(int64(m.size()))
 	f.queue <- m
 }
 
@@ -146,6 +150,6 @@ func (f *forwarder) close(c session.Cause) session.Cause {
 	}
 	defer time.AfterFunc(endTimeout, f.abort).Stop()
 	f.running.Wait()
-	f.account.close()
+	f.account.Close()
 	return f.cause
 }

@@ -25,6 +25,7 @@ func copyFrames(ctx context.Context, r meteredReader, protocol string, write fun
 	}
 	var times timeline
 	var sets parameterSets
+	var setsSize int // as charged
 	lead, paced := maxLead[protocol]
 	for began := time.Now(); ; {
 		f, err := r.Read()
@@ -42,14 +43,15 @@ func copyFrames(ctx context.Context, r meteredReader, protocol string, write fun
 		case err != nil:
 			return session.CausePeerClosed
 		}
+		r.account.Add(int64(len(f.Data) + sets.size() - setsSize))
+		setsSize = sets.size()
 		now := time.Now()
 		times.place(&f, now)
 		// An encoder whose clock is up to 0.2 % fast must not fall ever further behind.
 		if wait := (f.DTS-origin)/1000*998 - lead - now.Sub(began); paced && wait > 0 {
-			r.account.add(len(f.Data))
 			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
-			r.account.add(-len(f.Data))
 		}
 		write(f)
+		r.account.Add(-int64(len(f.Data)))
 	}
 }

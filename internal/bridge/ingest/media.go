@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
@@ -89,7 +90,8 @@ func (m *media) startConverter(ctx context.Context) *converter {
 	}
 	c := &converter{
 		tool: m.cfg.FFmpeg, room: m.labels.Room, bitrate: m.cfg.AudioBitrate, in: make(chan bridge.Frame, converterQueue),
-		log: m.cfg.Log.With("room", m.labels.Room, "publication", m.labels.Publication),
+		log:     m.cfg.Log.With("room", m.labels.Room, "publication", m.labels.Publication),
+		account: memory.AccountOf(m.labels.Value).Part(memory.Frames),
 		emit: func(pts time.Duration, packet []byte) {
 			if t := m.converted.Load(); t != nil {
 				_ = t.write(pts, packet) // the track has been replaced, or receivers see a loss

@@ -11,39 +11,58 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/session"
 )
 
-func wantUsed(t *testing.T, m *memory, want int64) {
+// newLedger returns a running ledger of 64 MiB.
+func newLedger(t *testing.T) *memory.Ledger {
+	t.Helper()
+	limits := func() memory.Limits { return memory.Limits{Total: 128 << 20, Process: 128 << 20} }
+	l := memory.New(memory.Config{Limits: limits, Log: slog.New(slog.DiscardHandler)})
+	go l.Run(t.Context())
+	return l
+}
+
+func accountOf(l *memory.Ledger, address string) *memory.Account {
+	return l.Open(memory.Owner{Holder: fairshare.Holder{Subnet: netip.MustParseAddr(address)}}, memory.Sessions)
+}
+
+func wantUsed(t *testing.T, l *memory.Ledger, want int64) {
 	t.Helper()
 	synctest.Wait()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.used != want {
-		t.Errorf("got %d bytes in use, want %d", m.used, want)
+	if got := l.Usage(0).Heap; got != want {
+		t.Errorf("got %d bytes in use, want %d", got, want)
 	}
 }
 
 func TestPacedFrameCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := new(fileReader).meter(newMemory(0), netip.Addr{})
-		if got := copyFrames(t.Context(), r, bridge.RTMP, func(bridge.Frame) {}, slog.New(slog.DiscardHandler)); got != session.CauseMalformed {
-			t.Errorf("got %q, want %q", got, session.CauseMalformed)
-		}
+		l, reader, done := newLedger(t), new(fileReader), make(chan struct{})
+		r := meter(reader, accountOf(l, "192.0.2.1"))
+		reader.report(100)
+		go func() {
+			defer close(done)
+			copyFrames(t.Context(), r, bridge.RTMP, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
+		}()
+		wantUsed(t, l, 101)
+		<-done
+		wantUsed(t, l, 100)
 	})
 }
 
 func TestSmoothedFramesCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMemory(100)
-		s := startSmoother(t.Context(), new(fileReader).meter(m, netip.Addr{}).account, func(bridge.Frame) {})
+		l := newLedger(t)
+		s := startSmoother(t.Context(), accountOf(l, "192.0.2.1"), func(bridge.Frame) {})
 		for i := range time.Duration(4) { // the first is due at once
 			s.write(bridge.Frame{Format: &bridge.Format{}, DTS: i * minStep, Data: make([]byte, 10)})
 		}
-		wantUsed(t, m, 30)
+		wantUsed(t, l, 30)
 		s.close()
-		wantUsed(t, m, 0)
+		wantUsed(t, l, 0)
 	})
 }
 
@@ -63,29 +82,34 @@ func (o slowOwner) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestForwardedFramesCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, owner := newMemory(100), make(slowOwner)
+		const frameSize, queueSize = 1 << 20, maxQueuedFrames * messageSize
+		m, owner := newLedger(t), make(slowOwner)
 		queue := func(from string, frames int) *forwarder {
-			f, err := forward(t.Context(), owner, m, "owner", hello{Request: bridge.Request{Remote: netip.MustParseAddr(from)}})
+			f, err := forward(t.Context(), owner, accountOf(m, from), "owner", hello{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			for range frames {
-				f.write(t.Context(), bridge.Frame{Format: &bridge.Format{ParameterSets: [][]byte{{1, 2}}}, Data: make([]byte, 8)})
+				f.write(t.Context(), bridge.Frame{Format: &bridge.Format{ParameterSets: [][]byte{{1, 2}}}, Data: make([]byte, frameSize-2)})
 			}
 			return f
 		}
+		others := accountOf(m, "192.0.2.1")
 		greedy, honest := queue("192.0.2.1", 9), queue("192.0.2.2", 3)
-		wantUsed(t, m, 30)
+		wantUsed(t, m, 12*frameSize+2*queueSize)
+		others.Set(53 << 20)
+		synctest.Wait()
+		others.Close()
 		select {
 		case <-greedy.ended():
 		default:
 			t.Error("the largest queue was kept")
 		}
 		if got := greedy.close(session.CauseInternal); got != session.CauseNodeLost {
-			t.Errorf("got %q, want %q, after which the stream resumes", got, session.CauseNodeLost)
+			t.Errorf("got %q, want %q", got, session.CauseNodeLost)
 		}
 		close(owner)
-		wantUsed(t, m, 10) // the gob encoder's buffer
+		wantUsed(t, m, frameSize+queueSize) // the gob encoder's buffer
 		honest.close(session.CausePeerClosed)
 		wantUsed(t, m, 0)
 	})
@@ -99,11 +123,9 @@ type holdingReader struct {
 
 func (r *holdingReader) Release() { r.released = true }
 
-func TestEvictedReaderIsReleased(t *testing.T) {
+func TestEndedReaderIsReleased(t *testing.T) {
 	r := new(holdingReader)
-	metered := newMemory(0).meter(r, netip.Addr{}, func() {})
-	metered.account.add(1)
-	copyFrames(t.Context(), metered, bridge.SRT, func(bridge.Frame) { t.Error("got a frame after the eviction") }, slog.New(slog.DiscardHandler))
+	copyFrames(t.Context(), meter(r, nil), bridge.SRT, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
 	if !r.released {
 		t.Error("the reader still holds its frames")
 	}

@@ -32,6 +32,14 @@ type parameterSet struct {
 	nal     []byte
 }
 
+// size returns the bytes of the stored sets.
+func (p *parameterSets) size() (size int) {
+	for _, set := range p.sets {
+		size += len(set.nal)
+	}
+	return size
+}
+
 type nalRole uint8
 
 const (

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/node/access"
@@ -98,7 +99,7 @@ func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publ
 // reserve claims the publication. Its tracks are not known yet.
 func (p *publisher) reserve() (err error) {
 	l := p.media.labels
-	cfg := sfu.ClaimConfig{Session: session.PublicID(p.id), Identity: l.Identity, Name: l.Name}
+	cfg := sfu.ClaimConfig{Session: session.PublicID(p.id), Identity: l.Identity, Name: l.Name, Memory: memory.AccountOf(l.Value)}
 	cfg.Ended = func(reason sfu.EndReason) {
 		switch <-p.opened; {
 		case p.session == nil:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/room/placement"
@@ -83,11 +84,13 @@ func (s *Service) admitForwarded(ctx context.Context, h hello) (*publisher, erro
 func readFrames(ctx context.Context, messages *gob.Decoder, p *publisher) session.Cause {
 	silence := time.AfterFunc(entryTimeout, func() { p.session.Close(session.CauseNodeLost) })
 	defer silence.Stop()
+	buffer := memory.AccountOf(p.media.labels.Value).Part(memory.Frames) // the decoder keeps its last message
 	for last := (formats{}); ; silence.Reset(entryTimeout) {
 		var m frameMessage
 		if messages.Decode(&m) != nil {
 			return session.CauseNodeLost
 		}
+		buffer.Set(int64(m.size()))
 		f := last.unpack(m)
 		if m.End != "" || f.Format == nil {
 			return cmp.Or(m.End, session.CauseInternal)

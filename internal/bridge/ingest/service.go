@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/load"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
@@ -33,9 +34,9 @@ type Config struct {
 	Sessions   *session.Table
 	FFmpeg     *ffmpeg.Tool
 	Transcoder *transcode.Service
+	Memory     *memory.Ledger
 
-	Memory        int64 // for incomplete and waiting frames, in bytes; at least 24 MiB are used
-	AudioBitrate  int   // of converted audio, in bit/s
+	AudioBitrate  int // of converted audio, in bit/s
 	RepairBFrames bool
 	Log           *slog.Logger
 }
@@ -44,7 +45,6 @@ type Config struct {
 // forward to it. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
-	memory  *memory
 	serving sync.WaitGroup // calls of Serve and receive
 
 	mu       sync.Mutex // guards the fields below
@@ -56,7 +56,6 @@ type Service struct {
 // New returns a Service and registers its RPC handler.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, streams: map[*stream]struct{}{}, received: map[string]chan<- url.Values{}}
-	s.memory = newMemory(max(cfg.Memory, minMemory))
 	cfg.RPC.HandleStream("POST "+forwardPath, s.receive)
 	return s
 }
@@ -118,8 +117,11 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	if k, ok := r.(bridge.KeyframeRequester); ok {
 		p.media.requestKeyframe = k.RequestKeyframe
 	}
-	// Closing a source waits for its server, so an eviction leaves that to this goroutine.
-	metered := s.memory.meter(r, netip.Addr{}, func() { p.session.Close(session.CauseMalformed) })
+	account := s.cfg.Memory.Open(memory.Owner{Room: labels.Room}, memory.Sessions)
+	defer account.Close()
+	// Closing a source waits for its server, so the ledger leaves that to this goroutine.
+	account.OnEnd(func() { p.session.Close(session.CauseOverloaded) })
+	metered := meter(r, account)
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
@@ -24,7 +25,7 @@ const (
 // the video as well. Both tracks leave evenly, as late as the most delayed recent audio.
 type smoother struct {
 	audio, video chan heldFrame
-	account      *account
+	account      *memory.Account
 	running      sync.WaitGroup
 	held         atomic.Int64  // bytes
 	written      chan struct{} // signaled when held falls; capacity 1
@@ -39,13 +40,13 @@ type heldFrame struct {
 }
 
 // startSmoother calls write from one goroutine for each track.
-func startSmoother(ctx context.Context, a *account, write func(bridge.Frame)) *smoother {
+func startSmoother(ctx context.Context, a *memory.Account, write func(bridge.Frame)) *smoother {
 	s := &smoother{account: a, audio: make(chan heldFrame, maxHeld), video: make(chan heldFrame, maxHeld), written: make(chan struct{}, 1)}
 	for _, queue := range []chan heldFrame{s.audio, s.video} {
 		s.running.Go(func() {
 			for f := range queue {
 				_ = retry.Sleep(ctx, time.Until(f.due)) // the rest then follows at once
-				a.add(-len(f.Data))
+				a.Add(-int64(len(f.Data)))
 				write(f.Frame)
 				s.held.Add(-int64(len(f.Data)))
 				select {
@@ -72,7 +73,7 @@ func (s *smoother) write(f bridge.Frame) {
 	if s.held.Add(int64(len(f.Data))) > maxHeldBytes/2 || len(queue) > maxHeld/2 { // so that the queue shrinks before write blocks
 		hold = 0
 	}
-	s.account.add(len(f.Data))
+	s.account.Add(int64(len(f.Data)))
 	queue <- heldFrame{f, now.Add(min(hold, maxHold))}
 	for s.held.Load() > maxHeldBytes {
 		<-s.written

@@ -1,7 +1,6 @@
 package ingest
 
 import (
-	"net/netip"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,7 +16,7 @@ func TestSmoother(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var written atomic.Int32
 			began := time.Now()
-			s := startSmoother(t.Context(), new(fileReader).meter(newMemory(0), netip.Addr{}).account, func(f bridge.Frame) {
+			s := startSmoother(t.Context(), nil, func(f bridge.Frame) {
 				written.Add(1)
 				switch delay := time.Since(began) - f.DTS; {
 				case f.DTS > time.Second && f.DTS < count/2*step && delay != want:

@@ -10,11 +10,11 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -51,8 +51,9 @@ type stream struct {
 	switched  chan struct{} // signaled when previous gets no more frames; capacity 1
 
 	// Only run's goroutine uses these.
-	node   string // of current
-	kicked bool
+	account *memory.Account // of the connection; nil until the encoder is authorized
+	node    string          // of current
+	kicked  bool
 
 	mu       sync.Mutex // guards the fields below; only run's goroutine changes the sinks
 	current  sink       // nil while the stream resumes
@@ -81,14 +82,14 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 	if n := cfg.Stages.Node; n.Started() && !n.Accepting() {
 		return problem.New("stopping")
 	}
+	defer func() { st.account.Close() }()
 	if err := st.open(ctx, hello{}); err != nil {
 		return err
 	}
 	cause := session.CausePeerClosed
 	if conn, err := e.Accept(); err == nil {
-		holding, release := context.WithCancel(ctx) // frames wait for their time only until an eviction
-		defer release()
-		r := st.service.memory.meter(conn, ratelimit.Subnet(st.request.Remote), func() { release(); _ = conn.Close() })
+		st.account.OnEnd(st.cancel)
+		r := meter(conn, st.account)
 		log := cfg.Log.With("protocol", st.request.Protocol, "room", st.request.Room, "publication", st.request.Publication)
 		var copying sync.WaitGroup
 		ended := make(chan session.Cause, 1)
@@ -96,14 +97,17 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 			defer st.cancel()
 			write := func(f bridge.Frame) { st.write(ctx, f) }
 			if st.request.Protocol == bridge.SRT {
-				s := startSmoother(holding, r.account, write)
+				s := startSmoother(ctx, r.account, write)
 				defer s.close()
 				write = s.write
 			}
-			ended <- copyFrames(holding, r, st.request.Protocol, write, log)
+			ended <- copyFrames(ctx, r, st.request.Protocol, write, log)
 		})
 		if cause = st.follow(ctx); len(ended) > 0 {
 			cause = <-ended
+		}
+		if st.account.Ended() {
+			cause = session.CauseOverloaded
 		}
 		st.cancel()
 		_ = r.Close()
@@ -137,6 +141,12 @@ func (st *stream) open(ctx context.Context, h hello) error {
 	if err != nil {
 		return err
 	}
+	if st.account == nil {
+		st.account, err = s.cfg.Memory.Admit(client.Owner(), memory.Sessions, connectionSize)
+		if err != nil {
+			return err
+		}
+	}
 	st.mu.Lock()
 	h.Request, h.Handover, h.Video = st.request, st.current != nil, st.hasVideo
 	st.mu.Unlock()
@@ -148,7 +158,7 @@ func (st *stream) open(ctx context.Context, h hello) error {
 		case node == stages.Node.ID:
 			next, err = s.admit(ctx, client, h)
 		default:
-			next, err = forward(ctx, stages.Node.Registry.Transport(), s.memory, node, h)
+			next, err = forward(ctx, stages.Node.Registry.Transport(), st.account, node, h)
 		}
 		if err != nil {
 			return err

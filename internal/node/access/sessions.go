@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -39,6 +40,7 @@ type Admission struct {
 	publication publicationKey // the name is empty for a viewer
 	replace     bool           // the room lets publishers replace each other
 	holder      fairshare.Holder
+	account     *memory.Account
 	ended       chan struct{} // closed when the session has released its place; nil without Admit
 
 	// Set while the session runs, under the lock of Sessions.
@@ -59,6 +61,13 @@ func AdmissionOf(l session.Labels) *Admission {
 // Participant returns the participant that made the offer.
 func (a *Admission) Participant() Participant { return a.bearer.participant() }
 
+// Charge sets the account of the session. The ledger may end the session through it. It is closed
+// with the session, or after the offer if there is none.
+func (a *Admission) Charge(account *memory.Account) { a.account = account }
+
+// Account returns what Charge has set, or nil. See memory.AccountOf.
+func (a *Admission) Account() *memory.Account { return a.account }
+
 // IsPublic reports whether the offer was admitted only because the room is public.
 func (a *Admission) IsPublic() bool { return a.bearer.Public }
 
@@ -75,8 +84,16 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 		Room: target.Room, Publication: target.Publication, Identity: p.Identity, Name: p.Name,
 		Token: session.Token{ID: p.TokenID, Issued: p.Issued, Expires: p.Expires}, Value: a,
 	}
+	done = func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if a.end == nil {
+			s.quotas.remove(a.quota, a)
+			a.account.Close()
+		}
+	}
 	if a.quota == (quotaKey{}) {
-		return labels, func() {}, nil
+		return labels, done, nil
 	}
 	room := lookupRoom(s.registry, target.Room)
 	a.replace = room.Replace
@@ -92,13 +109,7 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 		return labels, nil, err
 	}
 	s.quotas.add(a.quota, a)
-	return labels, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if a.end == nil {
-			s.quotas.remove(a.quota, a)
-		}
-	}, nil
+	return labels, done, nil
 }
 
 // Started registers a new session, which from now on ends with its credentials.
@@ -114,6 +125,7 @@ func (s *Sessions) Started(e session.Event) {
 		evicted = s.publications.hold(a, time.Now())
 	}
 	s.mu.Unlock()
+	a.account.OnEnd(func() { e.Close(session.CauseOverloaded) })
 	s.open(e.Session, e.Labels.Room, a.bearer, e.Close)
 	for _, end := range evicted {
 		end(session.CauseBusy)
@@ -127,6 +139,7 @@ func (s *Sessions) Ended(e session.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.quotas.remove(a.quota, a)
+	a.account.Close()
 	s.publications.release(a, e.Cause, time.Now())
 	s.unconnected.remove(a.publication.room, a)
 	if a.ended != nil && a.end != nil {

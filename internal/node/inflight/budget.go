@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 )
 
@@ -27,18 +28,23 @@ const (
 	// bytes, which a burst of refusals needs.
 	minLeaving = 32 << 20
 
+	// minLimit is the smallest default limit in bytes, with which an operator can still manage a node.
+	minLimit = 16 << 20
+
 	// idle stands for the room of idle connections. It is not a valid name.
 	idle = "*"
 )
 
 // Budget counts the bytes that one node's HTTP servers hold. It is safe for concurrent use.
 type Budget struct {
-	rooms rooms
+	rooms   rooms
+	maximum int64 // 0: the default
+	ledger  *memory.Ledger
+	account *memory.Account
 
 	mu               sync.Mutex // guards the fields below, and those of connections and holds that say so
-	limit            int64
-	used             int64 // by connections, and by requests that have not been evicted
-	leaving          int64 // by evicted requests that have not ended yet
+	used             int64      // by connections, and by requests that have not been evicted
+	leaving          int64      // by evicted requests that have not ended yet
 	bySubnet, byRoom *ranking
 	conns            map[net.Conn]*conn
 	evicted          struct{ requests, conns uint64 }
@@ -54,20 +60,42 @@ type hold struct {
 	request *request      // nil for an idle connection
 }
 
-// New returns a Budget with a limit in bytes.
-func New(limit int64) *Budget {
-	return &Budget{
-		limit: limit, conns: map[net.Conn]*conn{},
+// New returns a Budget with a limit in bytes, or 0 for a third of what the process may use. It is one
+// account in the ledger, which may be nil if there is a limit.
+func New(limit int64, ledger *memory.Ledger) *Budget {
+	b := &Budget{
+		maximum: limit, ledger: ledger, account: ledger.Open(memory.Owner{}, memory.HTTP), conns: map[net.Conn]*conn{},
 		bySubnet: newRanking(func(k key) key { return key{subnet: k.subnet} }),
 		byRoom:   newRanking(func(k key) key { return key{room: k.room} }),
 	}
+	b.account.OnShrink(b.shrink)
+	return b
 }
 
-// SetLimit changes the limit. A lower one takes effect as new requests arrive.
-func (b *Budget) SetLimit(limit int64) {
+// limit returns the current limit, which is lower while HTTP has to give way in the ledger.
+func (b *Budget) limit() int64 {
+	limit := b.maximum
+	if limit == 0 {
+		limit = max(b.ledger.ProcessLimit()/3, minLimit)
+	}
+	return min(limit, max(b.account.Allowance(), minLimit))
+}
+
+// unlock updates the account and releases b.mu.
+func (b *Budget) unlock() {
+	b.account.Set(b.used + b.leaving)
+	b.mu.Unlock()
+}
+
+// shrink applies a lower limit without waiting for new requests.
+func (b *Budget) shrink() {
+	var evictions []func()
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.limit = limit
+	for b.used > b.limit() && len(b.bySubnet.accounts) > 0 {
+		evictions = append(evictions, b.evict(b.victim(&hold{})))
+	}
+	b.unlock()
+	run(evictions)
 }
 
 // charge adds a hold to its accounts. b.mu is held.
@@ -115,7 +143,7 @@ func (b *Budget) admit(h *hold) (evictions []func()) {
 // makeSpace is admit for a hold that is charged already.
 func (b *Budget) makeSpace(h *hold) (evictions []func()) {
 	// Twice the size is freed at most, so that a lowered limit is approached step by step.
-	goal := max(b.limit, b.used-2*h.size)
+	goal := max(b.limit(), b.used-2*h.size)
 	for b.used > goal && h.element != nil {
 		evictions = append(evictions, b.evict(b.victim(h)))
 	}
@@ -148,7 +176,7 @@ func (b *Budget) evict(h *hold) func() {
 	b.evicted.requests++
 	b.discharge(h)
 	b.used, b.leaving = b.used-h.size, b.leaving+h.size
-	if b.leaving > max(b.limit/2, minLeaving) && h.conn != nil && !h.conn.forgotten { // clients do not read their refusals
+	if b.leaving > max(b.limit()/2, minLeaving) && h.conn != nil && !h.conn.forgotten { // clients do not read their refusals
 		b.evicted.conns++
 		b.forget(h.conn)
 		return h.conn.close
@@ -165,7 +193,7 @@ func run(evictions []func()) {
 // Collect is a metrics.Source.
 func (b *Budget) Collect(out metrics.Sink) {
 	b.mu.Lock()
-	limit, used, evicted := b.limit, b.used+b.leaving, b.evicted
+	limit, used, evicted := b.limit(), b.used+b.leaving, b.evicted
 	b.mu.Unlock()
 	metrics.Gauge(out, "sluice_http_memory_bytes", "Estimated memory of HTTP connections and of requests in progress.", used)
 	metrics.Gauge(out, "sluice_http_memory_limit_bytes", "Limit of sluice_http_memory_bytes; see --http-memory.", limit)

@@ -104,7 +104,7 @@ func TestTheLargestUserGivesWay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, usersFirst := range []bool{true, false} {
 				synctest.Test(t, func(t *testing.T) {
-					b := New(limit)
+					b := New(limit, nil)
 					if !usersFirst {
 						c.abusers.park(t, b)
 					}
@@ -127,7 +127,7 @@ func TestTheLargestUserGivesWay(t *testing.T) {
 // TestWithinOneAccount has a viewer share both the address and the room with a flood.
 func TestWithinOneAccount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(100 * requestSize)
+		b := New(100*requestSize, nil)
 		flood, viewer := connect(t, b, 1), connect(t, b, 1)
 		parked := []*testRequest{flood.park("show")}
 		for !parked[len(parked)-1].isEvicted() {
@@ -148,7 +148,7 @@ func TestWithinOneAccount(t *testing.T) {
 
 func TestARequestThatDoesNotEndIsForced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(2*connSize + 2*requestSize)
+		b := New(2*connSize+2*requestSize, nil)
 		slow, other := connect(t, b, 1), connect(t, b, 2)
 		q := slow.hold("show")
 		slow.park("show")
@@ -166,7 +166,7 @@ func TestARequestThatDoesNotEndIsForced(t *testing.T) {
 
 func TestUnreadRefusalsCloseTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(10 * requestSize)
+		b := New(10*requestSize, nil)
 		c := connect(t, b, 1)
 		for !c.isClosed() {
 			defer c.hold("show").release()
@@ -180,7 +180,7 @@ func TestUnreadRefusalsCloseTheConnection(t *testing.T) {
 // TestNothingIsLeft runs random events, and then ends everything.
 func TestNothingIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, random := New(40*requestSize), rand.New(rand.NewPCG(1, 2))
+		b, random := New(40*requestSize, nil), rand.New(rand.NewPCG(1, 2))
 		conns, requests := []*testConn{connect(t, b, 0)}, []*testRequest{}
 		for range 5000 {
 			switch c := conns[len(conns)-1-random.IntN(min(len(conns), 10))]; random.IntN(10) {
@@ -215,7 +215,7 @@ func TestNothingIsLeft(t *testing.T) {
 }
 
 func BenchmarkHold(b *testing.B) {
-	c := connect(b, New(1<<30), 1)
+	c := connect(b, New(1<<30, nil), 1)
 	w, r := httptest.NewRecorder(), (&http.Request{RemoteAddr: c.remote.String()}).WithContext(c.ctx)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -227,7 +227,7 @@ func BenchmarkHold(b *testing.B) {
 // Otherwise each request of a flood on many connections would be handled before it is evicted.
 func TestRepeatedEvictionsLeadToRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(connSize + 2*requestSize)
+		b := New(connSize+2*requestSize, nil)
 		c := connect(t, b, 1)
 		for range busyRequests + 2 {
 			c.park("a")

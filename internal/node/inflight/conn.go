@@ -38,7 +38,7 @@ func (b *Budget) ConnContext(ctx context.Context, nc net.Conn) context.Context {
 	b.conns[nc] = c
 	b.used += connSize
 	evictions := b.admit(&c.idle)
-	b.mu.Unlock()
+	b.unlock()
 	run(evictions)
 	return context.WithValue(ctx, connKey{}, c)
 }
@@ -49,7 +49,7 @@ func (b *Budget) ConnState(nc net.Conn, state http.ConnState) {
 		return
 	}
 	b.mu.Lock()
-	defer b.mu.Unlock()
+	defer b.unlock()
 	switch c := b.conns[nc]; {
 	case c == nil:
 	case state == http.StateHijacked && c.requests > 0:

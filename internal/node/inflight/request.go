@@ -66,7 +66,7 @@ func (b *Budget) Hold(w http.ResponseWriter, r *http.Request, room string) (_ *h
 	}
 	b.used += q.size
 	evictions := b.admit(&q.hold)
-	b.mu.Unlock()
+	b.unlock()
 	run(evictions)
 
 	return r.WithContext(context.WithValue(ctx, requestKey{}, q)), func() {
@@ -93,7 +93,7 @@ func (b *Budget) ChargeBody(r *http.Request, size int64) (err error) {
 	}
 	var evictions []func()
 	b.mu.Lock()
-	size = min(size, b.limit/2) // an idle node can send a body of any size
+	size = min(size, b.limit()/2) // an idle node can send a body of any size
 	if q.size += size; q.element == nil {
 		b.leaving += size
 	} else {
@@ -104,7 +104,7 @@ func (b *Budget) ChargeBody(r *http.Request, size int64) (err error) {
 	if q.element == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		q.size, b.leaving, err = q.size-size, b.leaving-size, ErrEvicted
 	}
-	b.mu.Unlock()
+	b.unlock()
 	run(evictions)
 	return err
 }
@@ -124,7 +124,7 @@ func sizeOf(r *http.Request) int64 {
 
 func (b *Budget) release(h *hold) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
+	defer b.unlock()
 	evicted := h.element == nil
 	if evicted {
 		b.leaving -= h.size

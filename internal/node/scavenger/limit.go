@@ -17,10 +17,11 @@ const forcedGCInterval = 10 * time.Second
 // softLimit keeps the runtime's soft memory limit within that of the control group,
 // so that garbage is collected before the kernel kills the process.
 type softLimit struct {
-	groups  resource.Cgroups
-	managed bool // neither GOMEMLIMIT nor the embedding program has set a limit
-	set     bool // update has set a limit
-	lastGC  time.Time
+	groups     resource.Cgroups
+	configured uint64 // what --memory-limit leaves for the runtime; 0: no limit
+	managed    bool   // neither GOMEMLIMIT nor the embedding program has set a limit
+	set        bool   // update has set a limit
+	lastGC     time.Time
 }
 
 func newSoftLimit(groups resource.Cgroups) *softLimit {
@@ -31,7 +32,7 @@ func newSoftLimit(groups resource.Cgroups) *softLimit {
 // update adjusts the soft limit to the control group's current limit and usage.
 func (l *softLimit) update(now time.Time) {
 	r := resource.ReadRuntime()
-	budget := l.groups.Budget(r)
+	budget := l.groups.Budget(r).Within(l.configured)
 	switch {
 	case !l.managed:
 		budget = budget.Within(r.Limit)

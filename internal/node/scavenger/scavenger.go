@@ -39,6 +39,7 @@ type heapStats struct {
 type scavenger struct {
 	read    func() heapStats
 	release func()
+	limit   uint64
 	log     *slog.Logger
 
 	allocated    uint64    // at the last sample
@@ -47,13 +48,14 @@ type scavenger struct {
 	lastRelease  time.Time
 }
 
-// Run watches the heap until ctx is done.
-func Run(ctx context.Context, log *slog.Logger) {
-	(&scavenger{read: readHeap, release: debug.FreeOSMemory, log: log}).run(ctx)
+// Run watches the heap until ctx is done. limit is one more limit of the process in bytes, or 0.
+func Run(ctx context.Context, limit uint64, log *slog.Logger) {
+	(&scavenger{read: readHeap, release: debug.FreeOSMemory, limit: limit, log: log}).run(ctx)
 }
 
 func (s *scavenger) run(ctx context.Context) {
 	limit := newSoftLimit(resource.System())
+	limit.configured = resource.LessReserve(s.limit)
 	defer limit.remove()
 	limit.update(time.Now())
 	s.afterRelease = s.read()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/room/placement"
@@ -18,13 +19,17 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Gate applies a room's lock, a caller's limits, and the node's load and link.
+// Estimates of the heap and stacks of a session without its tracks, in bytes.
+const viewerSize, publisherSize = 32 << 10, 128 << 10
+
+// Gate applies a room's lock, a caller's limits, and the node's load, link and memory.
 type Gate struct {
 	Access       *access.Authority
 	Admission    *placement.Admission
 	Participants *room.Participants
 	Link         *uplink.Link
 	Rooms        *sfu.Rooms
+	Memory       *memory.Ledger
 }
 
 // CheckLock returns an error if the room's lock keeps the caller out.
@@ -55,11 +60,18 @@ func (g *Gate) AdmitPlayback(
 		return err
 	}
 	defer releaseQuota()
-	role := load.Viewer
+	role, size := load.Viewer, int64(viewerSize)
 	if target.Action == auth.Publish {
-		role = load.Publisher
-	} else {
-		releaseLink, err := g.Link.Reserve(labels, caller.Holder(target.Room, subnet), g.Rooms.ExpectedRate(playback))
+		role, size = load.Publisher, publisherSize
+	}
+	holder := caller.Holder(target.Room, subnet)
+	account, err := g.Memory.Admit(memory.Owner{Holder: holder, Room: target.Room}, memory.Sessions, size)
+	if err != nil {
+		return err
+	}
+	access.AdmissionOf(labels).Charge(account)
+	if role == load.Viewer {
+		releaseLink, err := g.Link.Reserve(labels, holder, g.Rooms.ExpectedRate(playback))
 		if err != nil {
 			return err
 		}

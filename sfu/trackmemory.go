@@ -1,0 +1,58 @@
+package sfu
+
+import (
+	"time"
+	"unsafe"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
+)
+
+const (
+	// trackOverhead estimates the bytes of a track without packets: its ring's slots, its read
+	// buffer and goroutine, and the unused parts of its slabs.
+	trackOverhead = 64 << 10
+	// chargeBlock is the step in bytes in which a track's packets are charged.
+	chargeBlock = 32 << 10
+	// storedOverhead is what a stored packet takes besides its payload.
+	storedOverhead = int(unsafe.Sizeof(egress.Packet{}) + unsafe.Sizeof(uintptr(0))) //nolint:gosec // only sizes
+)
+
+// packetSize returns the bytes of a stored packet, or 0 for nil.
+func packetSize(p *egress.Packet) int {
+	if p == nil {
+		return 0
+	}
+	return storedOverhead + len(p.Payload)
+}
+
+// openAccount starts to charge the track to its publisher, or to its room if the publisher is not
+// a session of this node.
+func (t *Track) openAccount() {
+	if c := t.claim; c.cfg.Memory != nil {
+		t.account = c.cfg.Memory.Part(memory.Packets)
+	} else {
+		t.account = t.rooms().cfg.Memory.Open(memory.Owner{Room: c.room.name}, memory.Packets)
+	}
+	t.account.Set(trackOverhead)
+}
+
+// charge updates the account if the stored packets have changed by a block. The ring and the
+// cache both end with the newest packet, so the larger holds nearly all of the other. The
+// track's lock must be held.
+func (t *Track) charge() {
+	held := max(t.ring.bytes, t.cache.size())
+	if held > t.charged || held < t.charged-2*chargeBlock {
+		t.charged = held + chargeBlock
+		t.account.Set(int64(trackOverhead + t.charged))
+	}
+}
+
+// shrink applies a lower allowance without waiting for the next packet.
+func (t *Track) shrink() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.retention.nextExpiry = time.Time{}
+	t.expire(time.Now())
+	t.charge()
+}
