@@ -3,6 +3,7 @@ package gatewaytest
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -18,7 +19,8 @@ type detour struct{ relay *UDPRelay }
 var candidates = regexp.MustCompile(`(?m)^a=candidate:.*\r$`)
 
 func (d detour) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+	transport := &http.Transport{DialContext: d.relay.env.Dialer(&net.Dialer{}), DisableKeepAlives: true}
+	resp, err := transport.RoundTrip(r)
 	if err != nil || resp.Header.Get("Content-Type") != "application/sdp" {
 		return resp, err
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +22,8 @@ import (
 	"github.com/pion/transport/v4/packetio"
 
 	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // SealedOptions configures a SealedViewer.
@@ -52,8 +55,8 @@ type SealedViewer struct {
 	disconnected bool
 
 	mu         sync.Mutex // guards the fields below
-	conn       *net.UDPConn
-	conns      []*net.UDPConn
+	conn       udp.Socket
+	conns      []udp.Socket
 	checked    chan struct{} // capacity 1; signals a response to a connectivity check
 	in, out    *srtp.Context // nil until the handshake is complete
 	early      [][]byte      // media received before that
@@ -115,11 +118,13 @@ func (v *SealedViewer) post(room string, certificate []byte) {
 // open opens a new socket, and checks and nominates its path.
 func (v *SealedViewer) open() {
 	v.t.Helper()
-	conn, err := net.DialUDP("udp", nil, v.remote.addr)
+	conn, err := sim.ClientEnv(v.t).ListenUDP("udp", netip.AddrPortFrom(v.remote.addr.AddrPort().Addr().Unmap(), 0))
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	_ = conn.SetReadBuffer(8 << 20) // as far as the system allows
+	if system, ok := conn.(*net.UDPConn); ok {
+		_ = system.SetReadBuffer(8 << 20) // as far as the system allows
+	}
 	v.mu.Lock()
 	v.conn = conn
 	v.conns = append(v.conns, conn)
@@ -165,10 +170,10 @@ func (v *SealedViewer) check() {
 		v.t.Error(err)
 		return
 	}
-	_, _ = v.socket().Write(m.Raw) // checks are repeated
+	_, _ = v.socket().WriteTo(m.Raw, v.remote.addr) // checks are repeated
 }
 
-func (v *SealedViewer) socket() *net.UDPConn {
+func (v *SealedViewer) socket() udp.Socket {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.conn
@@ -230,14 +235,14 @@ func (v *SealedViewer) send(p rtcp.Packet) {
 		v.t.Error(err)
 		return
 	}
-	_, _ = v.conn.Write(raw) // a failure is like packet loss
+	_, _ = v.conn.WriteTo(raw, v.remote.addr) // a failure is like packet loss
 }
 
 // read demultiplexes the datagrams of one socket.
-func (v *SealedViewer) read(conn *net.UDPConn) {
+func (v *SealedViewer) read(conn udp.Socket) {
 	buf := make([]byte, 1<<16)
 	for {
-		n, err := conn.Read(buf)
+		n, _, err := conn.ReadFrom(buf)
 		if err != nil {
 			return
 		}
@@ -295,9 +300,13 @@ func (p sealedPipe) ReadFrom(b []byte) (int, net.Addr, error) {
 	n, err := p.v.fromDTLS.Read(b)
 	return n, p.v.remote.addr, err
 }
-func (p sealedPipe) WriteTo(b []byte, _ net.Addr) (int, error) { return p.v.socket().Write(b) }
-func (p sealedPipe) Close() error                              { return nil }
-func (p sealedPipe) LocalAddr() net.Addr                       { return p.v.socket().LocalAddr() }
-func (p sealedPipe) SetDeadline(t time.Time) error             { return p.SetReadDeadline(t) }
-func (p sealedPipe) SetReadDeadline(t time.Time) error         { return p.v.fromDTLS.SetReadDeadline(t) }
-func (p sealedPipe) SetWriteDeadline(time.Time) error          { return nil }
+
+func (p sealedPipe) WriteTo(b []byte, _ net.Addr) (int, error) {
+	return p.v.socket().WriteTo(b, p.v.remote.addr)
+}
+
+func (p sealedPipe) Close() error                      { return nil }
+func (p sealedPipe) LocalAddr() net.Addr               { return p.v.socket().LocalAddr() }
+func (p sealedPipe) SetDeadline(t time.Time) error     { return p.SetReadDeadline(t) }
+func (p sealedPipe) SetReadDeadline(t time.Time) error { return p.v.fromDTLS.SetReadDeadline(t) }
+func (p sealedPipe) SetWriteDeadline(time.Time) error  { return nil }

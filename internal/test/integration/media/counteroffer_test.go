@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/whep"
 )
 
@@ -33,43 +34,45 @@ func codecNames(t *testing.T, text string) (names []string) {
 // counter-offer.
 func TestCounterOffer(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	vp8, opus := fixture.CodecNamed(t, "VP8"), fixture.CodecNamed(t, "opus")
-	publisher := gatewaytest.Publish(t, n.URL(), "demo", 30, vp8, opus)
-	fixture.WaitLive(t, n.URL(), "demo")
 	for name, role := range map[string]webrtc.DTLSRole{"active": webrtc.DTLSRoleClient, "passive": webrtc.DTLSRoleServer} {
 		t.Run(name, func(t *testing.T) {
-			sent := time.Now()
-			resp := n.Do(t, "POST", "/whep/demo", fixture.PreferCounterOffer, fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
-			session := n.WantServerOffer(t, resp, http.StatusNotAcceptable)
-			mediaType, parameters, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-			until, timeErr := http.ParseTime(parameters["valid-until"])
-			if left := time.Until(until); err != nil || timeErr != nil || mediaType != "application/sdp" || until.Sub(sent) < 25*time.Second || left > 31*time.Second {
-				t.Errorf("Content-Type is %q", resp.Header.Get("Content-Type"))
-			}
-			if got := resp.Header.Get("Preference-Applied"); got != "whep-counter-offer" {
-				t.Errorf("Preference-Applied is %q", got)
-			}
-			if got := codecNames(t, resp.Body); strings.Join(got, " ") != "opus VP8 rtx" {
-				t.Errorf("the offer has %q, want the live codecs", got)
-			}
-			v, answer := gatewaytest.Answer(t, resp.Body, func(s *webrtc.SettingEngine) {
-				if err := s.SetAnsweringDTLSRole(role); err != nil {
-					t.Error(err)
+			sim.Run(t, func(t *testing.T) {
+				n := fixture.Start(t)
+				vp8, opus := fixture.CodecNamed(t, "VP8"), fixture.CodecNamed(t, "opus")
+				publisher := gatewaytest.Publish(t, n.URL(), "demo", 30, vp8, opus)
+				fixture.WaitLive(t, n.URL(), "demo")
+				sent := time.Now()
+				resp := n.Do(t, "POST", "/whep/demo", fixture.PreferCounterOffer, fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+				session := n.WantServerOffer(t, resp, http.StatusNotAcceptable)
+				mediaType, parameters, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
+				until, timeErr := http.ParseTime(parameters["valid-until"])
+				if left := time.Until(until); err != nil || timeErr != nil || mediaType != "application/sdp" || until.Sub(sent) < 25*time.Second || left > 31*time.Second {
+					t.Errorf("Content-Type is %q", resp.Header.Get("Content-Type"))
 				}
-			}, vp8, opus)
-			if !strings.Contains(answer, "a=setup:"+name) {
-				t.Errorf("the answer is not %s:\n%s", name, answer)
-			}
-			n.SendAnswer(t, session, resp.Header.Get("ETag"), answer)
-			expectFrames(t, v, publisher, "VP8", 30)
-			expectFrames(t, v, publisher, "opus", 30)
-			if resp := n.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusUnsupportedMediaType {
-				t.Errorf("a second answer: got %d, want 415", resp.StatusCode)
-			}
-			if resp := n.Do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK {
-				t.Errorf("DELETE: got %d", resp.StatusCode)
-			}
+				if got := resp.Header.Get("Preference-Applied"); got != "whep-counter-offer" {
+					t.Errorf("Preference-Applied is %q", got)
+				}
+				if got := codecNames(t, resp.Body); strings.Join(got, " ") != "opus VP8 rtx" {
+					t.Errorf("the offer has %q, want the live codecs", got)
+				}
+				v, answer := gatewaytest.Answer(t, resp.Body, func(s *webrtc.SettingEngine) {
+					if err := s.SetAnsweringDTLSRole(role); err != nil {
+						t.Error(err)
+					}
+				}, vp8, opus)
+				if !strings.Contains(answer, "a=setup:"+name) {
+					t.Errorf("the answer is not %s:\n%s", name, answer)
+				}
+				n.SendAnswer(t, session, resp.Header.Get("ETag"), answer)
+				expectFrames(t, v, publisher, "VP8", 30)
+				expectFrames(t, v, publisher, "opus", 30)
+				if resp := n.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusUnsupportedMediaType {
+					t.Errorf("a second answer: got %d, want 415", resp.StatusCode)
+				}
+				if resp := n.Do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK {
+					t.Errorf("DELETE: got %d", resp.StatusCode)
+				}
+			})
 		})
 	}
 }
@@ -174,30 +177,32 @@ func TestServerOffer(t *testing.T) {
 // the answer is sent.
 func TestEventsBeforeTheAnswer(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
-		t.Fatal(err)
-	}
-	resp := n.Do(t, "POST", "/whep/demo", fixture.PreferCounterOffer, fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	session := n.WantServerOffer(t, resp, http.StatusNotAcceptable)
-	s := fixture.OpenStream(t, fixture.HTTP1.Client(t), n.URL()+n.Subscribe(t, session+"/events", ""))
-	gatewaytest.Publish(t, n.URL(), "demo", 30, fixture.CodecNamed(t, "VP8"))
-	s.Want(t, whep.EventActive)
-	v, answer := gatewaytest.Answer(t, resp.Body, nil, fixture.CodecNamed(t, "VP8"))
-	if resp := n.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusNoContent {
-		t.Fatalf("the answer: got %d %s", resp.StatusCode, resp.Body)
-	}
-	for range 10 {
-		fixture.NextFrame(t, v)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), fixture.WaitTimeout)
-	defer cancel()
-	if err := v.PC.GracefulClose(); err != nil {
-		t.Error(err)
-	}
-	for range s.Events {
-		if ctx.Err() != nil {
-			t.Fatal("the stream did not end")
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
+			t.Fatal(err)
 		}
-	}
+		resp := n.Do(t, "POST", "/whep/demo", fixture.PreferCounterOffer, fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		session := n.WantServerOffer(t, resp, http.StatusNotAcceptable)
+		s := fixture.OpenStream(t, fixture.HTTP1.Client(t), n.URL()+n.Subscribe(t, session+"/events", ""))
+		gatewaytest.Publish(t, n.URL(), "demo", 30, fixture.CodecNamed(t, "VP8"))
+		s.Want(t, whep.EventActive)
+		v, answer := gatewaytest.Answer(t, resp.Body, nil, fixture.CodecNamed(t, "VP8"))
+		if resp := n.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusNoContent {
+			t.Fatalf("the answer: got %d %s", resp.StatusCode, resp.Body)
+		}
+		for range 10 {
+			fixture.NextFrame(t, v)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), fixture.WaitTimeout)
+		defer cancel()
+		if err := v.PC.GracefulClose(); err != nil {
+			t.Error(err)
+		}
+		for range s.Events {
+			if ctx.Err() != nil {
+				t.Fatal("the stream did not end")
+			}
+		}
+	})
 }

@@ -47,23 +47,25 @@ func TestFramesArriveUnchanged(t *testing.T) {
 // codec, and checks that the viewer's session keeps playing.
 func TestPublisherReturns(t *testing.T) {
 	t.Parallel()
-	node := gatewaytest.Start(t)
-	byName := map[string]gatewaytest.Codec{}
-	for _, c := range gatewaytest.Codecs() {
-		byName[c.Name] = c
-	}
-	h264, vp8, opus := byName["H264"], byName["VP8"], byName["opus"]
-	p := gatewaytest.Publish(t, node.URL(), "back", 30, h264, opus)
-	fixture.WaitLive(t, node.URL(), "back")
-	v := gatewaytest.View(t, node.URL(), "back", h264, vp8, opus)
-	expectFrames(t, v, p, "H264", 30)
-	expectFrames(t, v, p, "opus", 30)
-	for _, codec := range []gatewaytest.Codec{h264, vp8, h264} {
-		p.Close(t)
-		p = gatewaytest.Publish(t, node.URL(), "back", 30, codec, opus)
-		expectFrames(t, v, p, codec.Name, 30)
+	sim.Run(t, func(t *testing.T) {
+		node := gatewaytest.Start(t)
+		byName := map[string]gatewaytest.Codec{}
+		for _, c := range gatewaytest.Codecs() {
+			byName[c.Name] = c
+		}
+		h264, vp8, opus := byName["H264"], byName["VP8"], byName["opus"]
+		p := gatewaytest.Publish(t, node.URL(), "back", 30, h264, opus)
+		fixture.WaitLive(t, node.URL(), "back")
+		v := gatewaytest.View(t, node.URL(), "back", h264, vp8, opus)
+		expectFrames(t, v, p, "H264", 30)
 		expectFrames(t, v, p, "opus", 30)
-	}
+		for _, codec := range []gatewaytest.Codec{h264, vp8, h264} {
+			p.Close(t)
+			p = gatewaytest.Publish(t, node.URL(), "back", 30, codec, opus)
+			expectFrames(t, v, p, codec.Name, 30)
+			expectFrames(t, v, p, "opus", 30)
+		}
+	})
 }
 
 // TestICERestartDuringPlayback restarts ICE at the publisher and then at the viewer.

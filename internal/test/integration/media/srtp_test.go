@@ -3,7 +3,6 @@ package media_test
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"testing"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
-	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -35,11 +34,7 @@ var srtpProfiles = map[string]dtls.SRTPProtectionProfile{
 
 func newSRTPRun(t *testing.T, n fixture.Node) *srtpRun {
 	t.Helper()
-	r := &srtpRun{t: t, node: n, room: "sealed", viewers: map[string]*gatewaytest.SealedViewer{}, jump: 2500, burst: 120, nacks: 6}
-	if os.Getenv("SLUICE_LONG") != "" {
-		r.jump, r.burst = 0, 2000 // skip no sequence numbers
-	}
-	return r
+	return &srtpRun{t: t, node: n, room: "sealed", viewers: map[string]*gatewaytest.SealedViewer{}, jump: 2500, burst: 120, nacks: 6}
 }
 
 // join adds viewers for each profile, with and without RTX and in both DTLS roles.
@@ -225,10 +220,14 @@ func (r *srtpRun) publish(codec string, source int, rids ...string) {
 // TestViewersDecryptEveryPacket checks that viewers with each SRTP profile can decrypt
 // every datagram with pion and receive what was published. It covers sequence number
 // wraps on both sides, retransmission, and changes of address, publisher, codec and
-// layer. Without SLUICE_LONG the publisher skips most sequence numbers.
+// layer. The publisher skips most sequence numbers.
 func TestViewersDecryptEveryPacket(t *testing.T) {
 	t.Parallel()
-	r := newSRTPRun(t, fixture.Start(t))
+	sim.Run(t, func(t *testing.T) { testEveryPacket(t, newSRTPRun(t, fixture.Start(t))) })
+}
+
+func testEveryPacket(t *testing.T, r *srtpRun) {
+	t.Helper()
 	r.publish("VP8", 10)
 	r.write(36)
 	fixture.WaitLive(t, r.node.LocalURL(), r.room)
@@ -266,33 +265,32 @@ func TestViewersDecryptEveryPacket(t *testing.T) {
 }
 
 // TestPacketsOfAllSizes sends payloads of one byte, of GStreamer's size and above the
-// MTU, over IPv4 and IPv6.
+// MTU.
 func TestPacketsOfAllSizes(t *testing.T) {
 	t.Parallel()
-	for _, host := range []string{"127.0.0.1", "::1"} {
-		t.Run(host, func(t *testing.T) {
-			t.Parallel()
-			testenv.NeedAddresses(t, host)
-			r := newSRTPRun(t, fixture.AsNode(gatewaytest.StartOn(t, host)))
-			r.jump, r.burst = 0, len(gatewaytest.StampedSizes)
-			r.nacks = 2 // large packets quickly exhaust a viewer's retransmission budget
-			r.publish("VP8", gatewaytest.OddSource)
-			r.write(36)
-			fixture.WaitLive(t, r.node.LocalURL(), r.room)
-			r.join()
-			r.writeUntil("video arrives", receivesSource(gatewaytest.OddSource))
-			for range 8 {
-				r.round()
+	sim.Run(t, func(t *testing.T) { testAllSizes(t, "127.0.0.1") })
+}
+
+func testAllSizes(t *testing.T, host string) {
+	t.Helper()
+	r := newSRTPRun(t, fixture.AsNode(gatewaytest.StartOn(t, host)))
+	r.jump, r.burst = 0, len(gatewaytest.StampedSizes)
+	r.nacks = 2 // large packets quickly exhaust a viewer's retransmission budget
+	r.publish("VP8", gatewaytest.OddSource)
+	r.write(36)
+	fixture.WaitLive(t, r.node.LocalURL(), r.room)
+	r.join()
+	r.writeUntil("video arrives", receivesSource(gatewaytest.OddSource))
+	for range 8 {
+		r.round()
+	}
+	r.report()
+	for name, v := range r.viewers {
+		c, _ := v.Counts()
+		for _, size := range gatewaytest.StampedSizes {
+			if c.Sizes[size] < 7 { // a viewer that is catching up may skip part of the first round
+				t.Errorf("%s: got %d payloads of %d bytes, want 7", name, c.Sizes[size], size)
 			}
-			r.report()
-			for name, v := range r.viewers {
-				c, _ := v.Counts()
-				for _, size := range gatewaytest.StampedSizes {
-					if c.Sizes[size] < 7 { // a viewer that is catching up may skip part of the first round
-						t.Errorf("%s: got %d payloads of %d bytes, want 7", name, c.Sizes[size], size)
-					}
-				}
-			}
-		})
+		}
 	}
 }

@@ -101,15 +101,9 @@ func TestMediaByTURN(t *testing.T) {
 // TCP.
 func TestTURNOnTheMediaPort(t *testing.T) {
 	t.Parallel()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
-	if err := free.Close(); err != nil {
-		t.Fatal(err)
-	}
-	n := fixture.Start(t, func(c *gateway.Config) { c.Media, c.TURN = address, address })
+	testenv.Need(t, testenv.LoopbackRange)
+	n := fixture.Start(t, fixture.WithOneAddress, func(c *gateway.Config) { c.HTTP = "127.0.0.1:0" })
+	address := n.MediaAddr().String()
 	codec := fixture.CodecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "demo", 30, codec)
 	for _, transport := range []string{"udp", "tcp"} {
