@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -52,54 +53,58 @@ func (w *trackRecorder) wantGapless(t *testing.T, what string) {
 }
 
 func TestChangeOfSourceLosesNothing(t *testing.T) {
-	c := newCluster(t, 0, "a", "b", "c", "d")
-	p := publish(t, c.at("a"), "main", "s1")
-	p.step(true)
-	defer p.run(40)()
-	ready(t, c.pull("b", "a"))
-	ready(t, c.pull("c", "a"))
-	pull := c.pull("d", "b")
-	ready(t, pull)
-	audio, video := watch(t, c.at("d"), "main", "audio"), watch(t, c.at("d"), "main", "")
-	for _, next := range []string{"c", "a", "b", "c"} {
-		pull.From(next)
+	synctest.Test(t, func(t *testing.T) {
+		c := newPipeCluster(t, "a", "b", "c", "d")
+		p := publish(t, c.at("a"), "main", "s1")
+		p.step(true)
+		defer p.run(40)()
+		ready(t, c.pull("b", "a"))
+		ready(t, c.pull("c", "a"))
+		pull := c.pull("d", "b")
 		ready(t, pull)
-		testwait.Eventually(t, "the old source ends", func() bool {
-			s := pull.State()
-			return len(s.Sources) == 1 && s.Sources[0].Node == next
-		})
-		n := video.count()
-		testwait.Eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
-	}
-	audio.wantGapless(t, "audio")
-	video.wantGapless(t, "video")
-	if path := pull.State().Publications[0].Path; !slices.Equal(path, []string{"a", "c"}) {
-		t.Errorf("got the path %v, want a and c", path)
-	}
+		audio, video := watch(t, c.at("d"), "main", "audio"), watch(t, c.at("d"), "main", "")
+		for _, next := range []string{"c", "a", "b", "c"} {
+			pull.From(next)
+			ready(t, pull)
+			testwait.Eventually(t, "the old source ends", func() bool {
+				s := pull.State()
+				return len(s.Sources) == 1 && s.Sources[0].Node == next
+			})
+			n := video.count()
+			testwait.Eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
+		}
+		audio.wantGapless(t, "audio")
+		video.wantGapless(t, "video")
+		if path := pull.State().Publications[0].Path; !slices.Equal(path, []string{"a", "c"}) {
+			t.Errorf("got the path %v, want a and c", path)
+		}
+	})
 }
 
 // When an intermediate node dies, publications stay live, and the packets sent in the
 // meantime arrive from the new source.
 func TestLostSourceIsReplacedWithoutAGap(t *testing.T) {
-	c := newCluster(t, 0, "a", "b", "c")
-	p := publish(t, c.at("a"), "main", "s1")
-	p.step(true)
-	defer p.run(40)()
-	ready(t, c.pull("b", "a"))
-	pull := c.pull("c", "b")
-	ready(t, pull)
-	audio, video := watch(t, c.at("c"), "main", "audio"), watch(t, c.at("c"), "main", "")
-	c.at("b").stop()
-	testwait.Eventually(t, "the loss is noticed", func() bool { return pull.State().Err != nil })
-	if len(pull.State().Publications) != 1 {
-		t.Error("the publication ended when its source was lost")
-	}
-	pull.From("a")
-	ready(t, pull)
-	n := video.count()
-	testwait.Eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
-	audio.wantGapless(t, "audio")
-	video.wantGapless(t, "video")
+	synctest.Test(t, func(t *testing.T) {
+		c := newPipeCluster(t, "a", "b", "c")
+		p := publish(t, c.at("a"), "main", "s1")
+		p.step(true)
+		defer p.run(40)()
+		ready(t, c.pull("b", "a"))
+		pull := c.pull("c", "b")
+		ready(t, pull)
+		audio, video := watch(t, c.at("c"), "main", "audio"), watch(t, c.at("c"), "main", "")
+		c.at("b").stop()
+		testwait.Eventually(t, "the loss is noticed", func() bool { return pull.State().Err != nil })
+		if len(pull.State().Publications) != 1 {
+			t.Error("the publication ended when its source was lost")
+		}
+		pull.From("a")
+		ready(t, pull)
+		n := video.count()
+		testwait.Eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
+		audio.wantGapless(t, "audio")
+		video.wantGapless(t, "video")
+	})
 }
 
 func TestPublicationEndsWithItsPublisher(t *testing.T) {

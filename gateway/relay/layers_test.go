@@ -27,31 +27,33 @@ func layers(t *testing.T, n *node) []sfu.LayerInfo {
 }
 
 func TestLayersComeOnDemand(t *testing.T) {
-	c := newCluster(t, 0, "a", "b", "c")
-	p := publish(t, c.at("a"), "main", "s1", "low", "mid", "high")
-	for range 3 {
-		p.step(true)
-	}
-	testwait.Eventually(t, "the layers are ranked", func() bool { return layers(t, c.at("a"))[0].RID == "high" })
-	ready(t, c.pull("b", "a"))
-	ready(t, c.pull("c", "b"))
-	if l := layers(t, c.at("c")); len(l) != 3 || l[0].RID != "high" || l[0].Width != 480 || l[2].RID != "low" || l[2].Width != 160 {
-		t.Fatalf("layers at c: %+v", l)
-	}
-	before := received(c.at("c"))
-	for range 10 {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPipeCluster(t, "a", "b", "c")
+		p := publish(t, c.at("a"), "main", "s1", "low", "mid", "high")
+		for range 3 {
+			p.step(true)
+		}
+		testwait.Eventually(t, "the layers are ranked", func() bool { return layers(t, c.at("a"))[0].RID == "high" })
+		ready(t, c.pull("b", "a"))
+		ready(t, c.pull("c", "b"))
+		if l := layers(t, c.at("c")); len(l) != 3 || l[0].RID != "high" || l[0].Width != 480 || l[2].RID != "low" || l[2].Width != 160 {
+			t.Fatalf("layers at c: %+v", l)
+		}
+		before := received(c.at("c"))
+		for range 10 {
+			p.step(false)
+		}
+		testwait.Eventually(t, "audio and the best layer arrive", func() bool { return received(c.at("c")) >= before+40 })
+		if n := received(c.at("c")) - before; n != 40 {
+			t.Errorf("%d packets of 10 frames, want audio and one layer: 40", n)
+		}
+		low := watch(t, c.at("c"), "main", "low")
+		testwait.Eventually(t, "the layer arrives from its last keyframe", func() bool { return low.count() == 33 })
 		p.step(false)
-	}
-	testwait.Eventually(t, "audio and the best layer arrive", func() bool { return received(c.at("c")) >= before+40 })
-	if n := received(c.at("c")) - before; n != 40 {
-		t.Errorf("%d packets of 10 frames, want audio and one layer: 40", n)
-	}
-	low := watch(t, c.at("c"), "main", "low")
-	testwait.Eventually(t, "the layer arrives from its last keyframe", func() bool { return low.count() == 33 })
-	p.step(false)
-	testwait.Eventually(t, "more video arrives", func() bool { return low.count() == 36 })
-	low.wantGapless(t, "low")
-	testwait.Eventually(t, "c has received what b has sent", func() bool { return c.at("b").Stats().Sent.Packets == received(c.at("c")) })
+		testwait.Eventually(t, "more video arrives", func() bool { return low.count() == 36 })
+		low.wantGapless(t, "low")
+		testwait.Eventually(t, "c has received what b has sent", func() bool { return c.at("b").Stats().Sent.Packets == received(c.at("c")) })
+	})
 }
 
 func TestUnusedLayersStop(t *testing.T) {

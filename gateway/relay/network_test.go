@@ -9,10 +9,16 @@ import (
 // newPipeCluster returns a cluster without sockets, for tests under synctest.
 func newPipeCluster(t *testing.T, names ...string) *cluster {
 	t.Helper()
-	c := newCluster(t, 0)
+	return newPipeTree(t, 0, names...)
+}
+
+// newPipeTree is newPipeCluster with a limit on the nodes that each one feeds.
+func newPipeTree(t *testing.T, fanout int, names ...string) *cluster {
+	t.Helper()
+	c := newCluster(t, fanout)
 	c.pipes = true
 	for _, name := range names {
-		c.add(name, 0)
+		c.add(name, fanout)
 	}
 	return c
 }

@@ -14,71 +14,75 @@ import (
 // With a fan-out of two, the owner feeds two nodes and redirects four edges to them.
 // Each link carries the room once, regardless of the number of viewers.
 func TestTree(t *testing.T) {
-	c := newCluster(t, 2, "owner", "m1", "m2", "e1", "e2", "e3", "e4")
-	p := publish(t, c.at("owner"), "main", "s1")
-	p.step(true)
-	pulls := make(map[string]*Pull)
-	for _, name := range []string{"m1", "m2", "e1", "e2", "e3", "e4"} {
-		pulls[name] = c.pull(name, "owner")
-		ready(t, pulls[name])
-	}
-	for name, want := range map[string]string{"m1": "owner", "m2": "owner", "e1": "m1", "e2": "m2", "e3": "m1", "e4": "m2"} {
-		if got := pulls[name].State().Sources[0].Node; got != want {
-			t.Errorf("%s gets the room from %s, want %s", name, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		c := newPipeTree(t, 2, "owner", "m1", "m2", "e1", "e2", "e3", "e4")
+		p := publish(t, c.at("owner"), "main", "s1")
+		p.step(true)
+		pulls := make(map[string]*Pull)
+		for _, name := range []string{"m1", "m2", "e1", "e2", "e3", "e4"} {
+			pulls[name] = c.pull(name, "owner")
+			ready(t, pulls[name])
 		}
-	}
-	testwait.Eventually(t, "the owner counts all nodes", func() bool { return c.at("owner").Feeds("room") == 6 })
+		for name, want := range map[string]string{"m1": "owner", "m2": "owner", "e1": "m1", "e2": "m2", "e3": "m1", "e4": "m2"} {
+			if got := pulls[name].State().Sources[0].Node; got != want {
+				t.Errorf("%s gets the room from %s, want %s", name, got, want)
+			}
+		}
+		testwait.Eventually(t, "the owner counts all nodes", func() bool { return c.at("owner").Feeds("room") == 6 })
 
-	sent := func(frames int) (packets uint64) {
-		before := received(c.at("m1")) + received(c.at("m2")) // the owner counts only after its write
-		for range frames {
-			p.step(false)
+		sent := func(frames int) (packets uint64) {
+			before := received(c.at("m1")) + received(c.at("m2")) // the owner counts only after its write
+			for range frames {
+				p.step(false)
+			}
+			testwait.Eventually(t, "the owner has sent all packets", func() bool {
+				return c.at("owner").Stats().Sent.Packets >= before+uint64(frames*8)
+			})
+			after := c.at("owner").Stats().Sent.Packets
+			testwait.Eventually(t, "they have arrived", func() bool { return received(c.at("m1"))+received(c.at("m2")) == after })
+			return after - before
 		}
-		testwait.Eventually(t, "the owner has sent all packets", func() bool {
-			return c.at("owner").Stats().Sent.Packets >= before+uint64(frames*8)
-		})
-		after := c.at("owner").Stats().Sent.Packets
-		testwait.Eventually(t, "they have arrived", func() bool { return received(c.at("m1"))+received(c.at("m2")) == after })
-		return after - before
-	}
-	few := sent(50)
-	var watchers []*trackRecorder
-	for i := range 20 {
-		watchers = append(watchers, watch(t, c.at(fmt.Sprintf("e%d", 1+i%4)), "main", ""))
-	}
-	if many := sent(50); many != few || many != 50*8 {
-		t.Errorf("the owner sent %d packets, %d with twenty viewers more, want 400 each time", few, many)
-	}
-	for i, w := range watchers {
-		testwait.Eventually(t, "all packets arrive", func() bool { return w.count() == 3*101 })
-		w.wantGapless(t, fmt.Sprint("viewer ", i))
-	}
+		few := sent(50)
+		var watchers []*trackRecorder
+		for i := range 20 {
+			watchers = append(watchers, watch(t, c.at(fmt.Sprintf("e%d", 1+i%4)), "main", ""))
+		}
+		if many := sent(50); many != few || many != 50*8 {
+			t.Errorf("the owner sent %d packets, %d with twenty viewers more, want 400 each time", few, many)
+		}
+		for i, w := range watchers {
+			testwait.Eventually(t, "all packets arrive", func() bool { return w.count() == 3*101 })
+			w.wantGapless(t, fmt.Sprint("viewer ", i))
+		}
+	})
 }
 
 // When an edge's parent dies, the edge switches to its standby, and then to the parent
 // that the owner assigns.
 func TestStandby(t *testing.T) {
-	c := newCluster(t, 2, "owner", "m1", "m2", "e1")
-	p := publish(t, c.at("owner"), "main", "s1")
-	p.step(true)
-	defer p.run(40)()
-	for _, name := range []string{"m1", "m2"} {
-		ready(t, c.pull(name, "owner"))
-	}
-	pull := c.pull("e1", "owner")
-	ready(t, pull)
-	if s := pull.State().Sources[0]; s.Node != "m1" || s.Standby != "m2" {
-		t.Fatalf("at %s with standby %s, want m1 and m2", s.Node, s.Standby)
-	}
-	w := watch(t, c.at("e1"), "main", "")
-	c.at("m1").stop()
-	testwait.Eventually(t, "the edge pulls from the owner", func() bool {
-		s := pull.State().Sources
-		return len(s) == 1 && s[0].Node == "owner" && s[0].Complete
+	synctest.Test(t, func(t *testing.T) {
+		c := newPipeTree(t, 2, "owner", "m1", "m2", "e1")
+		p := publish(t, c.at("owner"), "main", "s1")
+		p.step(true)
+		defer p.run(40)()
+		for _, name := range []string{"m1", "m2"} {
+			ready(t, c.pull(name, "owner"))
+		}
+		pull := c.pull("e1", "owner")
+		ready(t, pull)
+		if s := pull.State().Sources[0]; s.Node != "m1" || s.Standby != "m2" {
+			t.Fatalf("at %s with standby %s, want m1 and m2", s.Node, s.Standby)
+		}
+		w := watch(t, c.at("e1"), "main", "")
+		c.at("m1").stop()
+		testwait.Eventually(t, "the edge pulls from the owner", func() bool {
+			s := pull.State().Sources
+			return len(s) == 1 && s[0].Node == "owner" && s[0].Complete
+		})
+		n := w.count()
+		testwait.Eventually(t, "more video arrives", func() bool { return w.count() > n+20 })
+		w.wantGapless(t, "the edge's viewer")
 	})
-	n := w.count()
-	testwait.Eventually(t, "more video arrives", func() bool { return w.count() > n+20 })
-	w.wantGapless(t, "the edge's viewer")
 }
 
 func TestViewersAreCountedEverywhere(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -291,40 +292,46 @@ func closePeer(t *testing.T, p *peer) *peer {
 // over many more faults.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	r := newLoggedNode(t)
-	faults := append(ongoingFaults(), fatalFaults()...)
-	// Inject all faults at once: most only wait, and t.Parallel would run few at a
-	// time.
-	found := make([]faultResult, len(faults))
-	var watching sync.WaitGroup
-	t.Cleanup(watching.Wait)
-	for i, f := range faults {
-		p := f.inject(t, r, fmt.Sprintf("fault%d", i))
-		watching.Go(func() { found[i] = r.waitForCause(t, p, f) })
+	sim.Run(t, func(t *testing.T) {
+		r := newLoggedNode(t)
+		faults := append(ongoingFaults(), fatalFaults()...)
+		// Inject all faults at once, because most only wait.
+		found := make([]faultResult, len(faults))
+		var watching sync.WaitGroup
+		t.Cleanup(watching.Wait)
+		for i, f := range faults {
+			p := f.inject(t, r, fmt.Sprintf("fault%d", i))
+			watching.Go(func() { found[i] = r.waitForCause(t, p, f) })
+		}
+		watching.Wait()
+		for i, f := range faults {
+			r.checkDiagnosis(t, f, found[i])
+		}
+	})
+}
+
+// checkDiagnosis checks what the node has reported about a fault.
+func (r *loggedNode) checkDiagnosis(t *testing.T, f fault, found faultResult) {
+	t.Helper()
+	h := found.health
+	if h.Cause == nil || *h.Cause != string(f.want) {
+		t.Errorf("%s: %s was not reported: the session is %s and has reported %q", f.name, f.want, h.State, found.shown)
+		return
 	}
-	watching.Wait()
-	for i, f := range faults {
-		t.Run(f.name, func(t *testing.T) {
-			h := found[i].health
-			if h.Cause == nil || *h.Cause != string(f.want) {
-				t.Fatalf("%s was not reported: the session is %s and has reported %q", f.want, h.State, found[i].shown)
-			}
-			t.Logf("%s after %v", f.want, found[i].took.Round(100*time.Millisecond))
-			for _, other := range found[i].shown {
-				t.Errorf("got the wrong cause %s earlier", other)
-			}
-			if h.State != f.state || h.Role != string(f.role) {
-				t.Errorf("got a %s that is %s, want a %s that is %s", h.Role, h.State, f.role, f.state)
-			}
-			if h.Advice == nil || h.Advice.Title == "" || h.Advice.Next == "" || h.Advice.Type != "/problems/"+string(f.want) {
-				t.Errorf("got the advice %+v", h.Advice)
-			}
-			if got := found[i].metric; got < 1 {
-				t.Errorf("%s is %v, want 1 or more", f.series(), got)
-			}
-			testwait.Eventually(t, "the log names session and cause", func() bool { return r.log.HasLine("session="+h.ID, "cause="+string(f.want)) })
-		})
+	t.Logf("%s: %s after %v", f.name, f.want, found.took.Round(100*time.Millisecond))
+	for _, other := range found.shown {
+		t.Errorf("%s: got the wrong cause %s earlier", f.name, other)
 	}
+	if h.State != f.state || h.Role != string(f.role) {
+		t.Errorf("%s: got a %s that is %s, want a %s that is %s", f.name, h.Role, h.State, f.role, f.state)
+	}
+	if h.Advice == nil || h.Advice.Title == "" || h.Advice.Next == "" || h.Advice.Type != "/problems/"+string(f.want) {
+		t.Errorf("%s: got the advice %+v", f.name, h.Advice)
+	}
+	if found.metric < 1 {
+		t.Errorf("%s: %s is %v, want 1 or more", f.name, f.series(), found.metric)
+	}
+	testwait.Eventually(t, f.name+": the log names session and cause", func() bool { return r.log.HasLine("session="+h.ID, "cause="+string(f.want)) })
 }
 
 // waitForCause polls the session's status until it reports the fault's cause or the
@@ -352,27 +359,29 @@ func (r *loggedNode) waitForCause(t *testing.T, p *peer, f fault) (found faultRe
 // and logs it.
 func TestFaultDrained(t *testing.T) {
 	t.Parallel()
-	r := newLoggedNode(t)
-	p := startPublisher(t.Context(), t, r, "demo", loopClip(t, "gop300.h264"), opusFrame)
-	var h fixture.SessionStatus
-	testwait.Eventually(t, "the session is live", func() bool { h, _ = r.status(t, p); return h.State == "live" })
-	if h.Cause != nil {
-		t.Fatalf("got the cause %s before the stop", *h.Cause)
-	}
-	if err := r.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	if !r.log.HasLine("session ended", "session="+h.ID, "cause=drained") {
-		t.Error("the log does not say that the session was drained")
-	}
-	for _, s := range r.Sessions().ListEnded() {
-		if s.Cause != session.CauseDrained {
-			t.Errorf("got %s, want drained", s.Cause)
+	sim.Run(t, func(t *testing.T) {
+		r := newLoggedNode(t)
+		p := startPublisher(t.Context(), t, r, "demo", loopClip(t, "gop300.h264"), opusFrame)
+		var h fixture.SessionStatus
+		testwait.Eventually(t, "the session is live", func() bool { h, _ = r.status(t, p); return h.State == "live" })
+		if h.Cause != nil {
+			t.Fatalf("got the cause %s before the stop", *h.Cause)
 		}
-	}
-	if n := r.Sessions().Stats().Ended[publisherRole][session.CauseDrained]; n != 1 {
-		t.Errorf("%d sessions were drained, want 1", n)
-	}
+		if err := r.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		if !r.log.HasLine("session ended", "session="+h.ID, "cause=drained") {
+			t.Error("the log does not say that the session was drained")
+		}
+		for _, s := range r.Sessions().ListEnded() {
+			if s.Cause != session.CauseDrained {
+				t.Errorf("got %s, want drained", s.Cause)
+			}
+		}
+		if n := r.Sessions().Stats().Ended[publisherRole][session.CauseDrained]; n != 1 {
+			t.Errorf("%d sessions were drained, want 1", n)
+		}
+	})
 }
 
 // TestRefusals checks that the cause of a refused offer appears in the response, in the

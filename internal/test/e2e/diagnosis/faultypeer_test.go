@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -27,6 +28,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
@@ -231,13 +233,14 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 	if o.out != nil {
 		p.wire.out.Store(&o.out)
 	}
-	socket, err := net.ListenPacket("udp4", "127.0.0.1:0")
+	socket, err := sim.ClientEnv(t).ListenUDP("udp4", netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	quiet := &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
 	mux := webrtc.NewICEUDPMux(quiet.NewLogger("mux"), faultyConn{socket, &p.lose, &p.wire})
-	settings := webrtc.SettingEngine{LoggerFactory: quiet}
+	settings := sim.Settings(t)
+	settings.LoggerFactory = quiet
 	settings.SetIncludeLoopbackCandidate(true)
 	if o.tcp {
 		settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeTCP4})

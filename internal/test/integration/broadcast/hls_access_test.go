@@ -13,91 +13,94 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestHLSAccess(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t, fixture.HLSWithoutFFmpeg)
-	n, viewer := b.Node, fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Subscribe))
-	b.Set(`{"hls":true}`)
-	n.CreateRoom(t, "all-admin-key", `{"name":"other","hls":true}`)
-	publisher := fixture.HLSPublish(t, n, "demo", fixture.Mint(t, fixture.ClaimsWith("encoder", "demo", auth.Publish)), fixture.HLSVideo(), fixture.HLSAudio())
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t, fixture.HLSWithoutFFmpeg)
+		n, viewer := b.Node, fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Subscribe))
+		b.Set(`{"hls":true}`)
+		n.CreateRoom(t, "all-admin-key", `{"name":"other","hls":true}`)
+		publisher := fixture.HLSPublish(t, n, "demo", fixture.Mint(t, fixture.ClaimsWith("encoder", "demo", auth.Publish)), fixture.HLSVideo(), fixture.HLSAudio())
 
-	p := fixture.HLSOpen(t, n, fixture.BearerOf(viewer)...)
-	playlist, key, _ := strings.Cut(p.Path, "?")
-	key = "?" + key
-	for _, url := range []string{fixture.HLSIndex + key, p.Path, p.Next(), fixture.HLSIndex + "?token=" + viewer, playlist + "?token=" + viewer} {
-		a := fixture.HLSGet(t, n, "", url)
-		fixture.HLSWantHeaders(t, a, "Cache-Control", "private, no-store")
-		if got, want := strings.Count(a.Body, ".m3u8?key="), strings.Count(a.Body, ".m3u8"); got != want || want == 0 || strings.Contains(a.Body, viewer) {
-			t.Errorf("got %s, want a key, and no token, on each playlist URL", a.Body)
-		}
-	}
-	for _, header := range [][]string{
-		fixture.BearerOf(viewer),
-		{"Sec-WebSocket-Protocol", "bearer." + viewer},
-		{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("ann:"+viewer))},
-	} {
-		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", fixture.HLSIndex, header...), "Cache-Control", "private, no-store")
-		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", playlist, header...), "Cache-Control", "private, no-store")
-	}
-	fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", p.Segments[0]), "Cache-Control", "public, max-age=60, immutable")
-	fixture.HLSGet(t, n, "unauthorized", playlist)
-	fixture.HLSGet(t, n, "invalid-token", playlist+key[:len(key)-4])
-	fixture.HLSGet(t, n, "invalid-token", "/hls/other/index.m3u8"+key)
-	fixture.HLSGet(t, n, "unauthorized", "/v1/rooms/demo/hls"+key)
-	fixture.HLSGet(t, n, "invalid-token", "/v1/me", fixture.BearerOf(strings.TrimPrefix(key, "?key="))...)
-	if a := fixture.HLSGet(t, n, "", playlist+"?key=%22%0Ax", fixture.BearerOf(viewer)...); !strings.Contains(a.Body, `.m3u8?key=%22%0Ax"`) {
-		t.Errorf("got %s, want the unchecked key escaped", a.Body)
-	}
-
-	// Nothing tells a private room from an unknown one.
-	for _, file := range []string{"index.m3u8", "0123/v0.m3u8", "0123/v0-1-mac.m4s", path.Base(path.Dir(playlist)) + "/v0-1-mac.m4s"} {
-		for _, query := range []string{"", "?key=AAAA"} {
-			private, _, _ := strings.Cut(n.Do(t, "GET", "/hls/demo/"+file+query, nil, "").Body, "request_id")
-			unknown, _, _ := strings.Cut(n.Do(t, "GET", "/hls/none/"+file+query, nil, "").Body, "request_id")
-			if private != unknown {
-				t.Errorf("%s: got %s for a private room and %s for an unknown one", file, private, unknown)
+		p := fixture.HLSOpen(t, n, fixture.BearerOf(viewer)...)
+		playlist, key, _ := strings.Cut(p.Path, "?")
+		key = "?" + key
+		for _, url := range []string{fixture.HLSIndex + key, p.Path, p.Next(), fixture.HLSIndex + "?token=" + viewer, playlist + "?token=" + viewer} {
+			a := fixture.HLSGet(t, n, "", url)
+			fixture.HLSWantHeaders(t, a, "Cache-Control", "private, no-store")
+			if got, want := strings.Count(a.Body, ".m3u8?key="), strings.Count(a.Body, ".m3u8"); got != want || want == 0 || strings.Contains(a.Body, viewer) {
+				t.Errorf("got %s, want a key, and no token, on each playlist URL", a.Body)
 			}
 		}
-	}
+		for _, header := range [][]string{
+			fixture.BearerOf(viewer),
+			{"Sec-WebSocket-Protocol", "bearer." + viewer},
+			{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("ann:"+viewer))},
+		} {
+			fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", fixture.HLSIndex, header...), "Cache-Control", "private, no-store")
+			fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", playlist, header...), "Cache-Control", "private, no-store")
+		}
+		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", p.Segments[0]), "Cache-Control", "public, max-age=60, immutable")
+		fixture.HLSGet(t, n, "unauthorized", playlist)
+		fixture.HLSGet(t, n, "invalid-token", playlist+key[:len(key)-4])
+		fixture.HLSGet(t, n, "invalid-token", "/hls/other/index.m3u8"+key)
+		fixture.HLSGet(t, n, "unauthorized", "/v1/rooms/demo/hls"+key)
+		fixture.HLSGet(t, n, "invalid-token", "/v1/me", fixture.BearerOf(strings.TrimPrefix(key, "?key="))...)
+		if a := fixture.HLSGet(t, n, "", playlist+"?key=%22%0Ax", fixture.BearerOf(viewer)...); !strings.Contains(a.Body, `.m3u8?key=%22%0Ax"`) {
+			t.Errorf("got %s, want the unchecked key escaped", a.Body)
+		}
 
-	// Each of these takes effect at the next reload.
-	n.Revoke(t, "all-admin-key", `{"identity":"ann"}`)
-	fixture.HLSGet(t, n, "token-revoked", p.Path)
+		// Nothing tells a private room from an unknown one.
+		for _, file := range []string{"index.m3u8", "0123/v0.m3u8", "0123/v0-1-mac.m4s", path.Base(path.Dir(playlist)) + "/v0-1-mac.m4s"} {
+			for _, query := range []string{"", "?key=AAAA"} {
+				private, _, _ := strings.Cut(n.Do(t, "GET", "/hls/demo/"+file+query, nil, "").Body, "request_id")
+				unknown, _, _ := strings.Cut(n.Do(t, "GET", "/hls/none/"+file+query, nil, "").Body, "request_id")
+				if private != unknown {
+					t.Errorf("%s: got %s for a private room and %s for an unknown one", file, private, unknown)
+				}
+			}
+		}
 
-	guest := b.Guest("bob")
-	key = fixture.HLSKey(b, guest, "")
-	fixture.HLSGet(t, n, "", playlist+key)
-	b.Kick(b.Offer("", "/whep/demo", guest))
-	fixture.HLSGet(t, n, "token-revoked", playlist+key)
+		// Each of these takes effect at the next reload.
+		n.Revoke(t, "all-admin-key", `{"identity":"ann"}`)
+		fixture.HLSGet(t, n, "token-revoked", p.Path)
 
-	key = fixture.HLSKey(b, b.Guest("cat"), "")
-	moderator := fixture.HLSKey(b, fixture.Mint(t, fixture.ClaimsWith("dan", "demo", auth.Subscribe, auth.Moderate)), "")
-	b.Set(`{"locked":true,"public":true}`)
-	fixture.HLSGet(t, n, "room-locked", playlist+key)
-	fixture.HLSGet(t, n, "room-locked", playlist)
-	fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", playlist+moderator), "Cache-Control", "private, no-store")
-	b.Set(`{"locked":false}`)
-	fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", fixture.HLSIndex), "Cache-Control", "public, max-age=1", "Sluice-Access", "public")
-	if a := fixture.HLSGet(t, n, "", playlist+key); strings.Contains(a.Body, "key=") {
-		t.Errorf("got %s, want no key in a playlist that a CDN may store", a.Body)
-	}
-	if got := fixture.Decode[fixture.HLSURL](t, b.Call("", "GET", "/v1/rooms/demo/hls", "", "")); got.URL != n.URL()+fixture.HLSIndex || got.Expires != nil {
-		t.Errorf("got %+v, want the plain URL", got)
-	}
-	b.Set(`{"public":false}`)
-	fixture.HLSGet(t, n, "unauthorized", playlist)
-	fixture.HLSGet(t, n, "", playlist+key)
-	b.Set(`{"password":"pw-changed"}`)
-	fixture.HLSGet(t, n, "token-revoked", playlist+key)
+		guest := b.Guest("bob")
+		key = fixture.HLSKey(b, guest, "")
+		fixture.HLSGet(t, n, "", playlist+key)
+		b.Kick(b.Offer("", "/whep/demo", guest))
+		fixture.HLSGet(t, n, "token-revoked", playlist+key)
 
-	publisher.Close() // or it would reconnect, and create the room again
-	b.Call("", http.MethodDelete, "/v1/rooms/demo", "all-admin-key", "")
-	fixture.HLSGet(t, n, "token-revoked", playlist+moderator)
-	n.CreateRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)
-	fixture.HLSGet(t, n, "token-revoked", playlist+moderator)
-	fixture.HLSGet(t, n, "not-found", p.Segments[0])
+		key = fixture.HLSKey(b, b.Guest("cat"), "")
+		moderator := fixture.HLSKey(b, fixture.Mint(t, fixture.ClaimsWith("dan", "demo", auth.Subscribe, auth.Moderate)), "")
+		b.Set(`{"locked":true,"public":true}`)
+		fixture.HLSGet(t, n, "room-locked", playlist+key)
+		fixture.HLSGet(t, n, "room-locked", playlist)
+		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", playlist+moderator), "Cache-Control", "private, no-store")
+		b.Set(`{"locked":false}`)
+		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", fixture.HLSIndex), "Cache-Control", "public, max-age=1", "Sluice-Access", "public")
+		if a := fixture.HLSGet(t, n, "", playlist+key); strings.Contains(a.Body, "key=") {
+			t.Errorf("got %s, want no key in a playlist that a CDN may store", a.Body)
+		}
+		if got := fixture.Decode[fixture.HLSURL](t, b.Call("", "GET", "/v1/rooms/demo/hls", "", "")); got.URL != n.URL()+fixture.HLSIndex || got.Expires != nil {
+			t.Errorf("got %+v, want the plain URL", got)
+		}
+		b.Set(`{"public":false}`)
+		fixture.HLSGet(t, n, "unauthorized", playlist)
+		fixture.HLSGet(t, n, "", playlist+key)
+		b.Set(`{"password":"pw-changed"}`)
+		fixture.HLSGet(t, n, "token-revoked", playlist+key)
+
+		publisher.Close() // or it would reconnect, and create the room again
+		b.Call("", http.MethodDelete, "/v1/rooms/demo", "all-admin-key", "")
+		fixture.HLSGet(t, n, "token-revoked", playlist+moderator)
+		n.CreateRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)
+		fixture.HLSGet(t, n, "token-revoked", playlist+moderator)
+		fixture.HLSGet(t, n, "not-found", p.Segments[0])
+	})
 }
 
 func TestHLSKeyExpires(t *testing.T) {

@@ -20,70 +20,72 @@ import (
 
 func TestHLSResponses(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t, fixture.HLSWithoutFFmpeg)
-	fixture.HLSGet(t, n, "hls-off", fixture.HLSIndex)
-	n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
-	fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "not-live", fixture.HLSIndex), "Cache-Control", "private, no-store")
-	fixture.HLSPublish(t, n, "demo", "", fixture.HLSVideo(), fixture.HLSAudio())
-	fixture.HLSGet(t, n, "not-found", "/hls/demo/other.m3u8")
-	fixture.HLSGet(t, n, "not-found", "/hls/demo/0123/v0-1-mac.m4s")
-	n.WantMetrics(t, "sluice_hls_packagers 0") // only an authorized request starts one
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.HLSWithoutFFmpeg)
+		fixture.HLSGet(t, n, "hls-off", fixture.HLSIndex)
+		n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
+		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "not-live", fixture.HLSIndex), "Cache-Control", "private, no-store")
+		fixture.HLSPublish(t, n, "demo", "", fixture.HLSVideo(), fixture.HLSAudio())
+		fixture.HLSGet(t, n, "not-found", "/hls/demo/other.m3u8")
+		fixture.HLSGet(t, n, "not-found", "/hls/demo/0123/v0-1-mac.m4s")
+		n.WantMetrics(t, "sluice_hls_packagers 0") // only an authorized request starts one
 
-	const playlistType = "application/vnd.apple.mpegurl"
-	plain := []string{"Accept-Encoding", "identity"}
-	fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", fixture.HLSIndex, plain...), "Content-Type", playlistType, "Cache-Control", "public, max-age=1",
-		"Content-Encoding", "", "Vary", "Accept-Encoding", "Access-Control-Expose-Headers", "*")
-	p := fixture.HLSOpen(t, n)
-	hinted := fixture.HLSGet(t, n, "", p.Hint)
-	a := fixture.HLSGet(t, n, "", p.Next(), "Accept-Encoding", "gzip")
-	fixture.HLSWantHeaders(t, a, "Content-Type", playlistType, "Cache-Control", "public, max-age=12", "Content-Encoding", "gzip")
-	unpacked, err := gzip.NewReader(strings.NewReader(a.Body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text, err := io.ReadAll(unpacked); err != nil || !slices.Contains(fixture.HLSParse(p.Path, string(text)).Parts, p.Hint) || !strings.Contains(hinted.Body, "moof") {
-		t.Errorf("got %s, %v, want the hinted part %s in it", text, err, p.Hint)
-	}
-
-	segment := fixture.HLSGet(t, n, "", p.Segments[0])
-	size := len(segment.Body)
-	fixture.HLSWantHeaders(t, segment, "Content-Type", "video/mp4", "Cache-Control", "public, max-age=3600, immutable", "Accept-Ranges", "bytes")
-	fixture.HLSWantHeaders(t, n.Do(t, http.MethodHead, p.Segments[0], nil, ""), "Content-Length", strconv.Itoa(size))
-	fixture.HLSWantHeaders(t, n.Do(t, http.MethodOptions, fixture.HLSIndex, nil, ""), "Access-Control-Max-Age", "86400")
-	if a := fixture.HLSGet(t, n, "", p.Segments[0], "Range", "bytes=4-19"); a.StatusCode != http.StatusPartialContent || a.Body != segment.Body[4:20] {
-		t.Errorf("a range: got %d %q, want 206 %q", a.StatusCode, a.Body, segment.Body[4:20])
-	}
-	fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "range-invalid", p.Segments[0], "Range", fmt.Sprintf("bytes=%d-", size)), "Cache-Control", "private, no-store")
-	fixture.HLSGet(t, n, "query-malformed", p.Path+"?_HLS_part=0")
-	fixture.HLSGet(t, n, "query-malformed", p.Reload(p.MSN+1000, 0))
-	fixture.HLSGet(t, n, "not-found", path.Dir(p.Path)+"/v9.m3u8")
-
-	// A CDN's 404s neither become 429 nor count against its other requests.
-	for i := range 400 {
-		if got := hlsStatus(t, n, fmt.Sprintf("%s/v0-%d-mac.m4s", path.Dir(p.Path), i)); got != http.StatusNotFound {
-			t.Fatalf("request %d: got %d, want 404", i, got)
+		const playlistType = "application/vnd.apple.mpegurl"
+		plain := []string{"Accept-Encoding", "identity"}
+		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "", fixture.HLSIndex, plain...), "Content-Type", playlistType, "Cache-Control", "public, max-age=1",
+			"Content-Encoding", "", "Vary", "Accept-Encoding", "Access-Control-Expose-Headers", "*")
+		p := fixture.HLSOpen(t, n)
+		hinted := fixture.HLSGet(t, n, "", p.Hint)
+		a := fixture.HLSGet(t, n, "", p.Next(), "Accept-Encoding", "gzip")
+		fixture.HLSWantHeaders(t, a, "Content-Type", playlistType, "Cache-Control", "public, max-age=12", "Content-Encoding", "gzip")
+		unpacked, err := gzip.NewReader(strings.NewReader(a.Body))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	fixture.HLSGet(t, n, "room-not-found", "/v1/rooms/none")
+		if text, err := io.ReadAll(unpacked); err != nil || !slices.Contains(fixture.HLSParse(p.Path, string(text)).Parts, p.Hint) || !strings.Contains(hinted.Body, "moof") {
+			t.Errorf("got %s, %v, want the hinted part %s in it", text, err, p.Hint)
+		}
 
-	// Turning HLS off ends the generation. Players are led to the next one.
-	n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"hls":false}`)
-	fixture.HLSGet(t, n, "hls-off", p.Path)
-	fixture.HLSGet(t, n, "not-found", p.Segments[0])
-	hlsAwaitPackagers(t, n, 0)
-	n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"hls":true}`)
-	fixture.HLSGet(t, n, "not-found", p.Reload(p.MSN+1, 0))
-	var moved fixture.Response
-	gatewaytest.Eventually(t, "the old playlist has left the cache", func() bool {
-		moved = fixture.HLSGet(t, n, "", p.Path)
-		return moved.StatusCode == http.StatusFound
+		segment := fixture.HLSGet(t, n, "", p.Segments[0])
+		size := len(segment.Body)
+		fixture.HLSWantHeaders(t, segment, "Content-Type", "video/mp4", "Cache-Control", "public, max-age=3600, immutable", "Accept-Ranges", "bytes")
+		fixture.HLSWantHeaders(t, n.Do(t, http.MethodHead, p.Segments[0], nil, ""), "Content-Length", strconv.Itoa(size))
+		fixture.HLSWantHeaders(t, n.Do(t, http.MethodOptions, fixture.HLSIndex, nil, ""), "Access-Control-Max-Age", "86400")
+		if a := fixture.HLSGet(t, n, "", p.Segments[0], "Range", "bytes=4-19"); a.StatusCode != http.StatusPartialContent || a.Body != segment.Body[4:20] {
+			t.Errorf("a range: got %d %q, want 206 %q", a.StatusCode, a.Body, segment.Body[4:20])
+		}
+		fixture.HLSWantHeaders(t, fixture.HLSGet(t, n, "range-invalid", p.Segments[0], "Range", fmt.Sprintf("bytes=%d-", size)), "Cache-Control", "private, no-store")
+		fixture.HLSGet(t, n, "query-malformed", p.Path+"?_HLS_part=0")
+		fixture.HLSGet(t, n, "query-malformed", p.Reload(p.MSN+1000, 0))
+		fixture.HLSGet(t, n, "not-found", path.Dir(p.Path)+"/v9.m3u8")
+
+		// A CDN's 404s neither become 429 nor count against its other requests.
+		for i := range 400 {
+			if got := hlsStatus(t, n, fmt.Sprintf("%s/v0-%d-mac.m4s", path.Dir(p.Path), i)); got != http.StatusNotFound {
+				t.Fatalf("request %d: got %d, want 404", i, got)
+			}
+		}
+		fixture.HLSGet(t, n, "room-not-found", "/v1/rooms/none")
+
+		// Turning HLS off ends the generation. Players are led to the next one.
+		n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"hls":false}`)
+		fixture.HLSGet(t, n, "hls-off", p.Path)
+		fixture.HLSGet(t, n, "not-found", p.Segments[0])
+		hlsAwaitPackagers(t, n, 0)
+		n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"hls":true}`)
+		fixture.HLSGet(t, n, "not-found", p.Reload(p.MSN+1, 0))
+		var moved fixture.Response
+		gatewaytest.Eventually(t, "the old playlist has left the cache", func() bool {
+			moved = fixture.HLSGet(t, n, "", p.Path)
+			return moved.StatusCode == http.StatusFound
+		})
+		fixture.HLSWantHeaders(t, moved, "Cache-Control", "private, no-store")
+		if to := path.Join(path.Dir(p.Path), moved.Header.Get("Location")); to == p.Path || fixture.HLSGet(t, n, "", to).StatusCode != http.StatusOK {
+			t.Errorf("%s was redirected to %s, want a playlist of a new generation", p.Path, to)
+		}
+		n.Do(t, http.MethodDelete, "/v1/rooms/demo", nil, "")
+		hlsAwaitPackagers(t, n, 0)
 	})
-	fixture.HLSWantHeaders(t, moved, "Cache-Control", "private, no-store")
-	if to := path.Join(path.Dir(p.Path), moved.Header.Get("Location")); to == p.Path || fixture.HLSGet(t, n, "", to).StatusCode != http.StatusOK {
-		t.Errorf("%s was redirected to %s, want a playlist of a new generation", p.Path, to)
-	}
-	n.Do(t, http.MethodDelete, "/v1/rooms/demo", nil, "")
-	hlsAwaitPackagers(t, n, 0)
 }
 
 func hlsAwaitPackagers(t *testing.T, n fixture.Node, want float64) {

@@ -21,39 +21,41 @@ import (
 // two publications, which differ in their layer number.
 func TestSessionChangesPublication(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	for layer, name := range []string{"ann", "bob"} {
-		encoders := []*gatewaytest.Encoder{gatewaytest.FakeEncoder("", layer, 100)}
-		gatewaytest.PublishClips(t, n.LocalURL()+"/whip/demo/"+name, gatewaytest.Way{}, gatewaytest.Senders(encoders, recordingtest.FakeAudio())...)
-	}
-	fixture.WaitPublications(t, n, "demo", 2)
-	p := gatewaytest.Play(t, n.LocalURL()+"/whep/demo/ann?priority=1&"+fixture.BudgetQuery, gatewaytest.Way{})
-	session := strings.TrimPrefix(p.Session.Location(), n.URL())
-	seen := func() gatewaytest.Viewing { return p.Seen(time.Time{}, time.Now()) }
-	testwait.Eventually(t, "ann is shown", func() bool { return len(seen().Frames) > 0 })
-	for body, status := range map[string]int{
-		`{"publication":"eve"}`: http.StatusConflict, `{"publication":"../bob"}`: http.StatusUnprocessableEntity,
-		`{"priority":10}`: http.StatusUnprocessableEntity, `{"except":["ann"]}`: http.StatusUnprocessableEntity,
-		`{"video":"no"}`: http.StatusBadRequest, `{"priority":2,"maxHeight":1}`: http.StatusOK,
-	} {
-		if got := n.DoJSON(t, "POST", session+"/layer", "", body); got.StatusCode != status {
-			t.Errorf("%s: got %d %s, want %d", body, got.StatusCode, got.Body, status)
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		for layer, name := range []string{"ann", "bob"} {
+			encoders := []*gatewaytest.Encoder{gatewaytest.FakeEncoder("", layer, 100)}
+			gatewaytest.PublishClips(t, n.LocalURL()+"/whip/demo/"+name, gatewaytest.Way{}, gatewaytest.Senders(encoders, recordingtest.FakeAudio())...)
 		}
-	}
-	var cut struct{ After *uint32 }
-	if got := n.DoJSON(t, "POST", session+"/layer", "", `{"publication":"bob"}`); json.Unmarshal([]byte(got.Body), &cut) != nil || cut.After == nil {
-		t.Fatalf("got %d %s", got.StatusCode, got.Body)
-	}
-	testwait.Eventually(t, "bob is shown", func() bool { return len(seen().Layers()) == 2 })
-	for _, f := range seen().Frames {
-		if isBob := f.Layer == 1; isBob != (int32(f.Timestamp-*cut.After) > 0) {
-			t.Errorf("a frame of publication %d has the timestamp %d, and the cut is after %d", f.Layer, f.Timestamp, *cut.After)
+		fixture.WaitPublications(t, n, "demo", 2)
+		p := gatewaytest.Play(t, n.LocalURL()+"/whep/demo/ann?priority=1&"+fixture.BudgetQuery, gatewaytest.Way{})
+		session := strings.TrimPrefix(p.Session.Location(), n.URL())
+		seen := func() gatewaytest.Viewing { return p.Seen(time.Time{}, time.Now()) }
+		testwait.Eventually(t, "ann is shown", func() bool { return len(seen().Frames) > 0 })
+		for body, status := range map[string]int{
+			`{"publication":"eve"}`: http.StatusConflict, `{"publication":"../bob"}`: http.StatusUnprocessableEntity,
+			`{"priority":10}`: http.StatusUnprocessableEntity, `{"except":["ann"]}`: http.StatusUnprocessableEntity,
+			`{"video":"no"}`: http.StatusBadRequest, `{"priority":2,"maxHeight":1}`: http.StatusOK,
+		} {
+			if got := n.DoJSON(t, "POST", session+"/layer", "", body); got.StatusCode != status {
+				t.Errorf("%s: got %d %s, want %d", body, got.StatusCode, got.Body, status)
+			}
 		}
-	}
-	var status struct{ Publication string }
-	if n.Get(t, session+"/status", &status); status.Publication != "bob" {
-		t.Errorf("the session plays %q, want bob", status.Publication)
-	}
+		var cut struct{ After *uint32 }
+		if got := n.DoJSON(t, "POST", session+"/layer", "", `{"publication":"bob"}`); json.Unmarshal([]byte(got.Body), &cut) != nil || cut.After == nil {
+			t.Fatalf("got %d %s", got.StatusCode, got.Body)
+		}
+		testwait.Eventually(t, "bob is shown", func() bool { return len(seen().Layers()) == 2 })
+		for _, f := range seen().Frames {
+			if isBob := f.Layer == 1; isBob != (int32(f.Timestamp-*cut.After) > 0) {
+				t.Errorf("a frame of publication %d has the timestamp %d, and the cut is after %d", f.Layer, f.Timestamp, *cut.After)
+			}
+		}
+		var status struct{ Publication string }
+		if n.Get(t, session+"/status", &status); status.Publication != "bob" {
+			t.Errorf("the session plays %q, want bob", status.Publication)
+		}
+	})
 }
 
 // TestCallInCluster checks that a budget's sessions meet on one node, and that speakers are
