@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"github.com/pion/transport/v4/stdnet"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/session/internal/gathering"
 	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
 
@@ -143,7 +145,6 @@ func answerOffer(pc *webrtc.PeerConnection, offer string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("session: set remote description: %w", err)
 	}
-	gathered := webrtc.GatheringCompletePromise(pc)
 	answer, err := pc.CreateAnswer(nil)
 	if err != nil {
 		return "", fmt.Errorf("session: create answer: %w", err)
@@ -151,10 +152,10 @@ func answerOffer(pc *webrtc.PeerConnection, offer string) (string, error) {
 	if err := pc.SetLocalDescription(answer); err != nil {
 		return "", fmt.Errorf("session: set local description: %w", err)
 	}
-	select {
-	case <-gathered:
-		return answer.SDP, nil
-	case <-time.After(gatherTimeout):
+	ctx, cancel := context.WithTimeout(context.Background(), gatherTimeout) //nolint:forbidigo // pion cannot undo a restart, so a request must not cancel it
+	defer cancel()
+	if err := gathering.Wait(ctx, pc); err != nil {
 		return "", errGather
 	}
+	return answer.SDP, nil
 }

@@ -156,8 +156,8 @@ func (p *Publisher) feedback(packets []rtcp.Packet) error {
 }
 
 // Restart starts a new ICE session with the peer's new credentials and returns the
-// gateway's. Pion discards the old session's addresses; DTLS and SRTP continue. On
-// error, the old ICE session continues.
+// gateway's. Pion discards the old session's addresses; DTLS and SRTP continue. After
+// an error the old ICE session may be gone as well, and the peer must restart again.
 func (p *Publisher) Restart(remote negotiate.Credentials) (negotiate.Credentials, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/base/linkheader"
+	"github.com/sluicemedia/sluice/session/internal/gathering"
 	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
 
@@ -112,16 +113,13 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 
 // gather sets the local description and returns it once all candidates are gathered.
 func gather(ctx context.Context, pc *webrtc.PeerConnection, offer webrtc.SessionDescription) (string, error) {
-	gathered := webrtc.GatheringCompletePromise(pc)
 	if err := pc.SetLocalDescription(offer); err != nil {
 		return "", fmt.Errorf("session: create offer: %w", err)
 	}
-	select {
-	case <-gathered:
-		return pc.LocalDescription().SDP, nil
-	case <-ctx.Done():
-		return "", fmt.Errorf("session: gather candidates: %w", ctx.Err())
+	if err := gathering.Wait(ctx, pc); err != nil {
+		return "", fmt.Errorf("session: gather candidates: %w", err)
 	}
+	return pc.LocalDescription().SDP, nil
 }
 
 // needsServers reports whether pc may use only relays but has no ICE servers.
