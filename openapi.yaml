@@ -1829,7 +1829,7 @@ paths:
       tags: [cluster]
       summary: Show a node
       parameters: &nodeParameters
-        - { name: direct, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` forwards the request to that node, so that the response has its `version`. Fails if the node is unreachable." }
+        - { name: direct, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` forwards the request to that node, so that the response has its `version` and `memory`. Fails if the node is unreachable." }
       responses: &nodeResponses
         "200":
           description: The node.
@@ -2388,6 +2388,16 @@ components:
         rooms: { type: integer }
         sessions: { type: integer }
         version: { type: string, description: "The node's release, as `sluice version` prints it. Present only for the node that responds; see `direct`." }
+        memory:
+          type: object
+          description: What callers make the node hold. Present only for the node that responds, and not in lists.
+          required: [usage, rooms]
+          properties:
+            usage: { type: number, minimum: 0, description: "Fraction of the memory for callers that is in use. The largest caller gives way above 0.8." }
+            rooms:
+              type: array
+              description: The five rooms that hold the most, with their ffmpeg processes, largest first.
+              items: { type: object, required: [name, bytes], properties: { name: { type: string }, bytes: { type: integer } } }
     drain:
       type: object
       required: [phase, rooms_left, sessions_left, plain_publishers, eta_s]

@@ -313,6 +313,14 @@ tests:
       - {eval_time: 5m, expr: *firing, exp_samples: []}
       - {eval_time: 6m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceHTTPMemoryFull",job="sluice",instance="bad"}', value: 1}]}
 
+  - name: SluiceMemoryFull
+    input_series:
+      - {series: 'sluice_memory_shortage_total{job="sluice",instance="bad",action="refused"}', values: 0+10x9}
+      - {series: 'sluice_memory_shortage_total{job="sluice",instance="good",action="ended"}', values: 0 500x8}
+    promql_expr_test:
+      - {eval_time: 5m, expr: *firing, exp_samples: []}
+      - {eval_time: 6m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceMemoryFull",job="sluice",instance="bad"}', value: 1}]}
+
   - name: SluiceKafkaDelayed
     input_series:
       - {series: 'sluice_kafka_oldest_seconds{job="sluice",instance="bad"}', values: 601+60x9}

@@ -108,6 +108,7 @@ export interface Node {
   sessions: number;
   region?: string;
   version?: string;
+  memory?: { usage: number; rooms: { name: string; bytes: number }[] };
 }
 
 export interface Drain {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/version"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -25,6 +26,7 @@ type Cluster struct {
 	Node   *node.Node
 	Proxy  *noderpc.Proxy
 	Roster *record.Roster
+	Memory *memory.Ledger
 }
 
 // Routes returns the routes of the cluster and its members.
@@ -132,6 +134,29 @@ type nodeView struct {
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"`
 	Version     string  `json:"version,omitempty"` // a node knows only its own
+
+	Memory *memoryView `json:"memory,omitempty"` // likewise, and not in lists
+}
+
+// largestRooms is the number of rooms in a memoryView.
+const largestRooms = 5
+
+type memoryView struct {
+	Usage float64          `json:"usage"`
+	Rooms []roomMemoryView `json:"rooms"`
+}
+
+type roomMemoryView struct {
+	Name  string `json:"name"`
+	Bytes int64  `json:"bytes"`
+}
+
+func viewMemory(u memory.Usage) *memoryView {
+	view := &memoryView{Usage: u.Ratio, Rooms: []roomMemoryView{}}
+	for _, room := range u.Rooms {
+		view.Rooms = append(view.Rooms, roomMemoryView(room))
+	}
+	return view
 }
 
 func (h *Cluster) viewNode(m cluster.Member) nodeView {
@@ -179,7 +204,11 @@ func (h *Cluster) getNode(w http.ResponseWriter, r *api.Request) error {
 	if !known {
 		return problem.New("node-not-found")
 	}
-	return httpx.WriteJSON(w, http.StatusOK, h.viewNode(m))
+	view := h.viewNode(m)
+	if m.Node == h.Node.ID {
+		view.Memory = viewMemory(h.Memory.Usage(largestRooms))
+	}
+	return httpx.WriteJSON(w, http.StatusOK, view)
 }
 
 // removeNode removes a node from the cluster permanently.

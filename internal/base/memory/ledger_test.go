@@ -131,7 +131,7 @@ func TestManySmallSessionsCountTogether(t *testing.T) {
 					synctest.Wait()
 				}
 				settle()
-				if got := l.Usage(0).Load; got > 100*mib || got < 90*mib {
+				if got := l.Usage(0).Heap; got > 100*mib || got < 90*mib {
 					t.Errorf("got %d MiB in use, want just below 100", got/mib)
 				}
 				if session.Ended() || cached.Size() != 15*mib || isRefused(l, honest) {
@@ -157,8 +157,8 @@ func TestFullNodeRefusesInsteadOfEnding(t *testing.T) {
 					time.Sleep(time.Millisecond)
 				}
 				settle()
-				if u := l.Usage(0); u.Ended != 0 || u.Load < 79*mib || u.Load > 90*mib {
-					t.Errorf("got %d MiB in use and %d sessions ended, want 80 to 90 and none", u.Load/mib, u.Ended)
+				if u := l.Usage(0); u.Ended != 0 || u.Heap < 79*mib || u.Heap > 90*mib {
+					t.Errorf("got %d MiB in use and %d sessions ended, want 80 to 90 and none", u.Heap/mib, u.Ended)
 				}
 			})
 		})
@@ -177,7 +177,7 @@ func TestRoomOutputsCountForTheirPublisher(t *testing.T) {
 			output.Set(10 * mib)
 		}
 		settle()
-		if u := l.Usage(0); honest.Ended() || u.Ended == 0 || u.Load > 100*mib {
+		if u := l.Usage(0); honest.Ended() || u.Ended == 0 || u.Ratio > 1 {
 			t.Errorf("got %+v, want some of the tenant's outputs ended", u)
 		}
 	})
@@ -236,7 +236,7 @@ func TestClosingRefundsEverything(t *testing.T) {
 		})
 	}
 	callers.Wait()
-	if u := l.Usage(1); u.Load != 0 || u.Heap != 0 || len(u.Rooms) != 0 {
+	if u := l.Usage(1); u.Ratio != 0 || u.Heap != 0 || len(u.Rooms) != 0 {
 		t.Errorf("got %+v, want an empty ledger", u)
 	}
 }

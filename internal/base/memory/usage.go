@@ -9,8 +9,7 @@ import (
 type Usage struct {
 	Bytes   map[string]int64 // by the name of the use; every use is present
 	Heap    int64            // the sum of Bytes without child processes
-	Load    int64            // Heap plus the weighted bytes of child processes
-	Limit   int64            // of Load
+	Ratio   float64          // of Heap and the weighted child processes to the limit
 	Rooms   []RoomUsage      // the largest first
 	Refused uint64           // times that new work was refused
 	Ended   uint64           // accounts whose work was ended
@@ -25,7 +24,8 @@ type RoomUsage struct {
 // Usage returns the ledger's sums, with at most maxRooms rooms.
 func (l *Ledger) Usage(maxRooms int) Usage {
 	l.mu.Lock()
-	u := Usage{Bytes: map[string]int64{}, Heap: l.heap.Load(), Load: l.load(), Limit: l.limit.Load(), Refused: l.refused, Ended: l.ended}
+	u := Usage{Bytes: map[string]int64{}, Heap: l.heap.Load(), Refused: l.refused, Ended: l.ended}
+	u.Ratio = float64(l.load()) / float64(l.limit.Load())
 	var byUse [uses]int64
 	for name, room := range l.rooms {
 		var total int64

@@ -13,7 +13,7 @@ func Memory(ledger *memory.Ledger) Source {
 		GaugeBy(out, "sluice_memory_bytes", "Memory that is charged to callers, by its use. unaccounted is the rest of what the process needed at the last garbage collection.",
 			"use", u.Bytes)
 		Gauge(out, "sluice_memory_usage_ratio", "Share of the memory for callers that is in use. The largest caller gives way above 0.8, and loses sessions above 1.",
-			float64(u.Load)/float64(u.Limit))
+			u.Ratio)
 		CounterBy(out, "sluice_memory_shortage_total", "Work that was refused or ended because memory was short.",
 			"action", map[string]uint64{"refused": u.Refused, "ended": u.Ended})
 	}

@@ -5,11 +5,14 @@
 /** @import * as API from '../../types/api.js' */
 import { confirmHarmless, notify, onSubmit, showFormProblem, showText } from './widgets.js';
 import { percentText, plainText } from '../client/format.js';
+import { bytesText } from '../shared/recordingformat.js';
 import { $, $input, $select, cloneTemplate, find, setText, show, writeRows } from '../shared/ui.js';
 import { KeyedList, confirmDialog, count, drawPill, onClick } from '../shared/widgets.js';
 
-/** @typedef {{version?: string, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */
+/** @typedef {{version?: string, memory?: API.Node['memory'], loadedAt?: number, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */
 
+/** How often each node is asked for its memory. */
+const DETAILS_INTERVAL_MS = 5000;
 const STATES = { up: ['good', 'Up'], draining: ['warn', 'Draining'], dead: ['bad', 'Dead'] };
 const PHASES = { none: 'Starting the drain', moving: 'Moving rooms', leaving: 'Waiting for sessions to leave', closing: 'Closing the remaining sessions' };
 
@@ -76,10 +79,14 @@ export class NodesView {
     const details = this.#details.get(incarnation(node)) ?? {};
     details.version ??= node.version;
     if (node.state !== 'draining') details.drain = undefined;
-    if (details.loading || !isReporting(node) || (details.version !== undefined && node.state !== 'draining')) return;
+    const due = details.loadedAt === undefined || performance.now() - details.loadedAt >= DETAILS_INTERVAL_MS;
+    if (details.loading || !isReporting(node) || (!due && node.state !== 'draining')) return;
     details.loading = true;
     try {
-      details.version ??= (await this.#page.api.node(node.id)).version ?? ''; // an older release reports none
+      if (due) {
+        const { version = '', memory } = await this.#page.api.node(node.id); // an older release reports neither
+        Object.assign(details, { version, memory, loadedAt: performance.now() });
+      }
       if (node.state === 'draining') details.drain = await this.#page.api.drainProgress(node.id);
     } catch {
       details.drain = undefined; // the next refresh asks again, and shows the node's state if it is down
@@ -101,7 +108,7 @@ export class NodesView {
 
   /** @param {HTMLElement} row @param {API.Node} node */
   #drawRow(row, node) {
-    const { version, drain } = this.#details.get(incarnation(node)) ?? {};
+    const { version, memory, drain } = this.#details.get(incarnation(node)) ?? {};
     const [alone, dead, draining] = [this.#nodes.length === 1, node.state === 'dead', node.state === 'draining'];
     const [tone, state] = !dead && !node.heard ? ['warn', 'Not reporting'] : STATES[node.state];
     drawPill(find(row, '.state'), tone, state === 'Draining' && drain?.phase === 'drained' ? 'Drained' : state);
@@ -109,7 +116,16 @@ export class NodesView {
     show(find(row, '.full'), isReporting(node) && node.full && !draining);
     setText(find(row, '.about'), [!alone && (node.role === 'voter' ? 'Voter' : 'Does not vote'), node.region && `Region ${node.region}`, node.url].filter(Boolean).join(' · '));
     const report = isReporting(node) ? node : undefined;
-    writeRows(find(row, '.values'), [['Load', percentText(report?.load)], ['Rooms', plainText(report?.rooms)], ['Sessions', plainText(report?.sessions)], ['Version', plainText(version)]]);
+    const held = report && memory;
+    writeRows(find(row, '.values'), [
+      ['Load', percentText(report?.load)],
+      ['Memory', percentText(held?.usage)],
+      ['Rooms', plainText(report?.rooms)],
+      ['Sessions', plainText(report?.sessions)],
+      ['Version', plainText(version)],
+    ]);
+    const largest = held?.rooms.map(({ name, bytes }) => `${name} (${bytesText(bytes)})`).join(', ');
+    showText(find(row, '.largest'), largest ? `Rooms with the most memory: ${largest}` : '');
     showText(find(row, '.progress'), draining && drain ? progressText(drain) : '');
 
     const drainButton = find(row, '.drain', HTMLButtonElement);

@@ -118,6 +118,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} ends HTTP requests or connections for lack of memory."
           description: One address or room holds too many. If that is a real audience, add memory, a node or a CDN, or raise --http-memory.
+      - alert: SluiceMemoryFull
+        expr: sum without (action) (rate(sluice_memory_shortage_total[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses or ends sessions for lack of memory."
+          description: The Nodes view of /admin shows the rooms that hold the most. If their use is real, add memory or a node.
       - alert: SluiceOffersRefused
         expr: sum without (role) (rate(sluice_admission_refused_total[3m])) > 0
         for: 5m
