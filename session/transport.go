@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/session/internal/negotiate"
 	"github.com/sluicemedia/sluice/session/internal/transport"
 )
@@ -22,6 +23,9 @@ type mediaTransport interface {
 
 // transportOwner implements transport.Session without adding to the exported methods of Session.
 type transportOwner struct{ s *Session }
+
+// Account lets memory.AccountOf find the session's account.
+func (o transportOwner) Account() *memory.Account { return memory.AccountOf(o.s.labels.Value) }
 
 func (o transportOwner) Notify(f func()) bool     { return o.s.notify(f) }
 func (o transportOwner) Connected(profile string) { o.s.markLive(profile) }

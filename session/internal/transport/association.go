@@ -8,6 +8,8 @@ import (
 
 	"github.com/pion/datachannel"
 	"github.com/pion/sctp"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 const (
@@ -23,6 +25,10 @@ const (
 // conn open. Both sides of a WebRTC association send INIT (RFC 8841 section 9.3), so it does
 // not matter that the client's first one may have been dropped.
 func (s *channelSet) serveAssociation(ctx context.Context, conn net.Conn, log *slog.Logger, sessionID string) {
+	// pion does not report how full its buffers are, so the whole window is charged.
+	account := memory.AccountOf(s.session).Part(memory.Sessions)
+	defer account.Close()
+	account.Set(dataReceiveWindow)
 	lent, logs := lentConn{conn}, pionLogs{log}
 	interrupt := func() { _ = lent.Close() } // fails only if conn is closed
 	defer interrupt()
