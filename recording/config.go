@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/recording/store"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -21,6 +22,8 @@ type Config struct {
 	MaxPixels int
 	// Composer renders composites. If it is nil, they are refused.
 	Composer Composer
+	// Memory is set by the node. Its type is internal, so other programs leave it nil.
+	Memory *memory.Ledger
 
 	// OnChange is called when a recording changes state, and must not block. After a
 	// crash it may be called again for the same change.

@@ -64,7 +64,7 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 	e := &entry{dir: filepath.Join(a.cfg.Dir, r.ID), record: r, since: time.Now(), holds: 1}
 	cfg := recorder.Config{
 		Rooms: a.cfg.Rooms, Room: r.Room, Publication: r.Publication, AllLayers: r.Layers == AllLayers, Since: e.since,
-		Rejoin: a.cfg.Rejoin, Dir: spoolDir(e.dir), Node: a.cfg.Node, Leg: len(r.Nodes) - 1,
+		Rejoin: a.cfg.Rejoin, Dir: spoolDir(e.dir), Node: a.cfg.Node, Leg: len(r.Nodes) - 1, Memory: a.cfg.Memory,
 	}
 	if r.Compose != "" {
 		cfg.KeyframeInterval = composeKeyframeInterval

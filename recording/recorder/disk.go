@@ -2,12 +2,14 @@ package recorder
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
@@ -17,12 +19,17 @@ const (
 	// maxBacklog is how many bytes may wait to be written: 100 s at 2.5 Mbit/s. Further
 	// frames are dropped.
 	maxBacklog = 32 << 20
+	// minBacklog is how many may wait whatever the allowance, so that a disk that keeps up loses nothing.
+	minBacklog = 4 << 20
 	// maxJobs limits the queue, which still grows by the notes about dropped frames. A
 	// disk that falls this far behind is treated as failed.
 	maxJobs = 1 << 14
 )
 
-var errHung = errors.New("recorder: the disk has stopped accepting writes")
+var (
+	errHung   = errors.New("recorder: the disk has stopped accepting writes")
+	errMemory = fmt.Errorf("recorder: the frames that waited for the disk were dropped: %w", memory.ErrShort)
+)
 
 // job is a request to write runs, or to close the writer if there are none.
 type job struct {
@@ -40,6 +47,8 @@ type disk struct {
 	syncs chan []*os.File
 	wg    sync.WaitGroup
 
+	account *memory.Account // for the waiting bytes; the inputs have parts of it
+
 	size, waiting atomic.Int64 // frame bytes in total, and not yet written
 	frames        atomic.Int64
 
@@ -48,8 +57,9 @@ type disk struct {
 	err  error // the first error
 }
 
-func newDisk(dir string, leg int) *disk {
-	d := &disk{dir: dir, leg: leg, wake: make(chan struct{}, 1), syncs: make(chan []*os.File, 1)}
+func newDisk(dir string, leg int, account *memory.Account) *disk {
+	d := &disk{dir: dir, leg: leg, account: account, wake: make(chan struct{}, 1), syncs: make(chan []*os.File, 1)}
+	account.OnEnd(d.abandon)
 	d.wg.Go(d.write)
 	d.wg.Go(d.sync)
 	return d
@@ -64,7 +74,7 @@ func (d *disk) put(j job) {
 		}
 	}
 	d.size.Add(j.size)
-	d.waiting.Add(j.size)
+	d.addWaiting(j.size)
 	d.mu.Lock()
 	if d.jobs = append(d.jobs, j); len(d.jobs) > maxJobs && d.err == nil {
 		d.err = errHung
@@ -78,7 +88,25 @@ func (d *disk) put(j job) {
 
 // isBacklogged reports whether frames must be dropped because too many bytes are
 // queued.
-func (d *disk) isBacklogged() bool { return d.waiting.Load() > maxBacklog }
+func (d *disk) isBacklogged() bool {
+	return d.waiting.Load() > min(maxBacklog, max(d.account.Allowance(), minBacklog))
+}
+
+func (d *disk) addWaiting(change int64) {
+	d.waiting.Add(change)
+	d.account.Add(change)
+}
+
+// abandon treats the disk as failed, and frees the queued frames without waiting for a write.
+func (d *disk) abandon() {
+	d.setErr(errMemory)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i, j := range d.jobs {
+		d.addWaiting(-j.size)
+		d.jobs[i] = job{writer: j.writer}
+	}
+}
 
 // close waits until all jobs are done and returns the first error.
 func (d *disk) close() error {
@@ -137,10 +165,10 @@ func (d *disk) write() {
 // end marker.
 func (d *disk) runJobs(open map[*spool.Writer]bool) {
 	d.mu.Lock()
-	jobs := d.jobs
-	d.jobs = nil
+	queued := len(d.jobs) // later ones must not delay the next sync
 	d.mu.Unlock()
-	for _, j := range jobs {
+	for range queued {
+		j := d.next()
 		switch {
 		case d.failure() != nil:
 			delete(open, j.writer)
@@ -152,8 +180,18 @@ func (d *disk) runJobs(open map[*spool.Writer]bool) {
 			open[j.writer] = true
 			d.setErr(j.writer.Write(j.runs))
 		}
-		d.waiting.Add(-j.size)
+		d.addWaiting(-j.size)
 	}
+}
+
+// next removes the oldest job. The others stay where abandon can free them.
+func (d *disk) next() job {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	j := d.jobs[0]
+	d.jobs[0] = job{}
+	d.jobs = d.jobs[1:]
+	return j
 }
 
 func (d *disk) sync() {

@@ -4,22 +4,27 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Limits on a feed's queue, which is larger than a keyframe cache. Packets beyond them
-// are dropped and appear as network loss.
+// Limits on a feed's queue, which is larger than a keyframe cache. What exceeds them
+// is dropped and recorded as a loss.
 const (
 	maxFeedBytes = 24 << 20
 	maxFeedItems = 64 << 10
+	minFeedBytes = 8 << 20 // whatever the allowance
 )
 
 // feed queues the packets of a track. The track calls it with its lock held, so it does
 // no other work.
 type feed struct {
-	mu      sync.Mutex // guards the fields below
-	waiting []feedItem
-	size    int
+	account *memory.Account
+
+	mu         sync.Mutex // guards the fields below
+	waiting    []feedItem
+	size       int
+	overflowed bool // everything after waiting was dropped
 }
 
 // feedItem is a packet or, if packet is nil, a discontinuity in the stream.
@@ -55,19 +60,24 @@ func (*feed) Unbind(egress.Source) {}
 func (f *feed) enqueue(e feedItem) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.size > maxFeedBytes || len(f.waiting) >= maxFeedItems {
+	limit := min(maxFeedBytes, max(f.account.Allowance(), minFeedBytes))
+	if f.overflowed || int64(f.size) > limit || len(f.waiting) >= maxFeedItems {
+		f.overflowed = true
 		return
 	}
 	f.waiting = append(f.waiting, e)
 	if e.packet != nil {
 		f.size += len(e.packet.Payload)
+		f.account.SetRounded(f.size)
 	}
 }
 
-// take returns the queued items and reuses spare as the new queue.
-func (f *feed) take(spare []feedItem) (items []feedItem) {
+// take returns the queued items and whether later ones were dropped. It reuses spare as the new queue.
+func (f *feed) take(spare []feedItem) (items []feedItem, overflowed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	items, f.waiting, f.size = f.waiting, spare[:0], 0
-	return items
+	overflowed, f.overflowed = f.overflowed, false
+	f.account.SetRounded(0)
+	return items, overflowed
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/spool"
 	"github.com/sluicemedia/sluice/sfu"
@@ -36,6 +37,8 @@ type input struct {
 	asm    *frames.Assembler
 	clock  clock
 
+	incomplete *memory.Account // for the packets in asm
+
 	run                 spool.Run    // not yet passed to the disk
 	firstArrival        time.Time    // of the first packet
 	lastArrival         time.Time    // of the latest packet
@@ -67,7 +70,13 @@ func (r *Recorder) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) (*
 	if offer.Kind == spool.Audio && o.Muted.Audio || offer.Kind == spool.Video && o.Muted.Video {
 		in.addHole(spool.Hole{Reason: spool.Muted}, now)
 	}
-	in.stop = track.Feed(&in.feed, after)
+	in.feed.account, in.incomplete = r.disk.account.Part(memory.Queues), r.disk.account.Part(memory.Queues)
+	detach := track.Feed(&in.feed, after)
+	in.stop = func() {
+		detach()
+		in.feed.account.Close()
+		in.incomplete.Close()
+	}
 	in.pull(now)
 	return in, nil
 }
@@ -75,7 +84,7 @@ func (r *Recorder) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) (*
 // pull assembles frames from the queued packets, and requests a keyframe if one is
 // needed.
 func (in *input) pull(now time.Time) {
-	items := in.feed.take(in.spare)
+	items, overflowed := in.feed.take(in.spare)
 	for _, e := range items {
 		if e.packet == nil {
 			in.restart(now)
@@ -86,11 +95,16 @@ func (in *input) pull(now time.Time) {
 		}
 		in.push(e.packet)
 	}
+	if overflowed { // the assembler would not notice a loss at the end or before a discontinuity
+		in.restart(now)
+		in.addHole(spool.Hole{Reason: spool.Loss}, in.lastArrival)
+	}
 	clear(items)
 	in.spare = items
 	for u, ok := in.asm.Next(now); ok; u, ok = in.asm.Next(now) {
 		in.add(u, now)
 	}
+	in.incomplete.SetRounded(in.asm.Buffered())
 	needed := in.asm.NeedKeyframe() || in.stale && !in.r.disk.isBacklogged()
 	if needed && now.Sub(in.lastKeyframeRequest) >= keyframeRequestInterval || in.isKeyframeDue(now) {
 		in.lastKeyframeRequest = now

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/recording/spool"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -49,6 +50,9 @@ type Config struct {
 	Dir  string // existing directory for the spool files
 	Node string // see spool.Head
 	Leg  int
+
+	// Memory is set by the node. Its type is internal, so other programs leave it nil.
+	Memory *memory.Ledger
 }
 
 // Result describes how a Recorder ended.
@@ -85,9 +89,9 @@ func Start(cfg Config) (*Recorder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("recorder: %w", err)
 	}
-	now := time.Now()
+	now, account := time.Now(), cfg.Memory.OpenRoom(cfg.Room, memory.Queues)
 	r := &Recorder{
-		cfg: cfg, epoch: now, lastLive: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg), publishers: make(map[spool.Head]*publisher),
+		cfg: cfg, epoch: now, lastLive: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg, account), publishers: make(map[spool.Head]*publisher),
 		stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
 	}
 	r.reconcile(now)
@@ -125,6 +129,7 @@ func (r *Recorder) Wait() Result {
 
 func (r *Recorder) run() {
 	defer close(r.done)
+	defer r.disk.account.Close()
 	roll := sync.OnceFunc(func() { close(r.rolling) })
 	defer roll()
 	step := time.NewTicker(stepInterval)

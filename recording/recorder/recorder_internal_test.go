@@ -15,6 +15,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/recording/spool"
@@ -43,6 +45,11 @@ func (s source) Read(b []byte) (int, error) {
 // processed.
 func record(t *testing.T, dir string, kbps int) (r *Recorder, send func(time.Duration)) {
 	t.Helper()
+	return recordCharged(t, dir, kbps, nil)
+}
+
+func recordCharged(t *testing.T, dir string, kbps int, ledger *memory.Ledger) (r *Recorder, send func(time.Duration)) {
+	t.Helper()
 	rooms, src := sfu.NewRooms(sfu.DefaultConfig(), slog.New(slog.DiscardHandler)), make(source)
 	t.Cleanup(func() { close(src); rooms.Close() })
 	clip := recordingtest.FakeVideo("VP8", recordingtest.Picture{Width: 32, Height: 16, Kbps: kbps})
@@ -51,7 +58,7 @@ func record(t *testing.T, dir string, kbps int) (r *Recorder, send func(time.Dur
 		t.Fatal(err)
 	}
 	_, addErr := claim.AddTrack(sfu.TrackConfig{Kind: spool.Video, Codec: clip.Codec}, src)
-	r, err = Start(Config{Rooms: rooms, Room: "demo", Dir: dir, Rejoin: time.Minute})
+	r, err = Start(Config{Rooms: rooms, Room: "demo", Dir: dir, Rejoin: time.Minute, Memory: ledger})
 	if err := errors.Join(err, addErr, claim.Start()); err != nil {
 		t.Fatal(err)
 	}
@@ -95,6 +102,79 @@ func TestDiskFallsBehind(t *testing.T) {
 	})
 }
 
+// stall makes the disk accept nothing for a time.
+func stall(r *Recorder, d time.Duration) {
+	slow := spool.NewWriter(spool.Head{}, func() string {
+		time.Sleep(d)
+		return filepath.Join(r.cfg.Dir, "slow")
+	})
+	r.disk.put(job{writer: slow, runs: []spool.Run{oneFrame}})
+	r.disk.put(job{writer: slow})
+}
+
+func wantHole(t *testing.T, dir string, want spool.Reason) {
+	t.Helper()
+	f, err := spool.Read(t.Context(), filepath.Join(dir, spool.Name(0, 1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if holes := f.Streams[0].Holes; len(holes) == 0 || holes[0].Reason != want {
+		t.Errorf("got the holes %+v, want one for %q", holes, want)
+	}
+}
+
+func TestBacklogShrinksWithAHole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, ledger := t.TempDir(), testledger.Start(t, 1<<30)
+		r, send := recordCharged(t, dir, 24_000, ledger)
+		testledger.MakeShort(t, ledger, "demo")
+		stall(r, 4*time.Second)
+		send(3 * time.Second)
+		if got := r.disk.account.Size(); got < minBacklog || got > minBacklog+1<<20 {
+			t.Errorf("got %d bytes charged, want about %d", got, minBacklog)
+		}
+		r.Stop(Stopped)
+		if res := r.Wait(); res.Err != nil || ledger.Usage(0).Bytes["queues"] != 0 {
+			t.Errorf("got %+v and %+v, want no error and nothing charged", res, ledger.Usage(0))
+		}
+		wantHole(t, dir, spool.Disk)
+	})
+}
+
+func TestBacklogIsFreedWhenMemoryIsUsedUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 1<<30)
+		r, send := recordCharged(t, t.TempDir(), 2400, ledger)
+		stall(r, time.Minute)
+		send(time.Second)
+		testledger.Fill(t, ledger, "demo")
+		if synctest.Wait(); r.disk.account.Size() > 1 { // the frame that is being written
+			t.Errorf("got %d bytes that wait for the disk, want none", r.disk.account.Size())
+		}
+		if res := r.Wait(); res.Cause != Disk || !errors.Is(res.Err, memory.ErrShort) {
+			t.Errorf("got %+v, want the cause %q for lack of memory", res, Disk)
+		}
+	})
+}
+
+// No later packet shows the assembler that some are missing.
+func TestOverflowAtTheEndIsAHole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		r, send := record(t, dir, 100)
+		send(time.Second)
+		time.Sleep(time.Second + stepInterval/2)
+		synctest.Wait()
+		for _, p := range r.publishers {
+			p.video.feed.size = maxFeedBytes + 1
+			p.video.feed.Write(&egress.Packet{Payload: []byte{1}})
+		}
+		r.Stop(Stopped)
+		r.Wait()
+		wantHole(t, dir, spool.Loss)
+	})
+}
+
 var oneFrame = spool.Run{
 	Origin: spool.Origin{Kind: spool.Audio}, Track: &frames.Track{Kind: spool.Audio, Codec: frames.Opus, Rate: 48000},
 	Units: []frames.Unit{{Frame: frames.Frame{Data: []byte{1}}}},
@@ -118,7 +198,7 @@ func TestFeedAllocatesNothing(t *testing.T) {
 		for range 100 {
 			f.Write(p)
 		}
-		spare = f.take(spare)
+		spare, _ = f.take(spare)
 	}
 	step()
 	if n := testing.AllocsPerRun(10, step); n != 0 {
@@ -133,8 +213,8 @@ func TestFeedIsBounded(t *testing.T) {
 		for range 2 * want {
 			f.Write(p)
 		}
-		if got := len(f.take(nil)); got != want {
-			t.Errorf("got %d queued packets of %d bytes, want %d", got, size, want)
+		if got, overflowed := f.take(nil); len(got) != want || !overflowed {
+			t.Errorf("got %d queued packets of %d bytes, want %d and an overflow", len(got), size, want)
 		}
 	}
 }
