@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -46,6 +47,7 @@ type link struct {
 
 	follower  *sfu.Follower
 	announced announcer
+	account   *memory.Account // for the queues of the outputs
 
 	// Guarded by Relay.mu. descendants is the number of nodes downstream of the other
 	// node, as it last reported. expected also counts the nodes just redirected to it.
@@ -59,6 +61,7 @@ type link struct {
 	mu       sync.Mutex // guards the fields below; held only briefly
 	messages []byte     // frames that are sent before any packets
 	outputs  []*output  // audio first
+	queued   int        // the sum of their sizes
 	turn     int        // index of the video that starts the next batch
 	endings  []endedOutputs
 	complete bool     // send Complete once no backlog is left
@@ -108,6 +111,9 @@ func (l *link) sendLocked(m *message) {
 func (l *link) serve(ctx context.Context, in *frameReader, h *hello) error {
 	ctx, l.cancel = context.WithCancelCause(ctx)
 	defer l.cancel(nil)
+	l.account = l.relay.cfg.Memory.OpenRoom(l.room, memory.Queues)
+	defer l.account.Close()
+	l.account.OnEnd(func() { l.fail(memory.ErrShort) })
 	var done sync.WaitGroup
 	defer done.Wait()
 	defer l.cancel(nil)

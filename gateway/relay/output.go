@@ -96,6 +96,7 @@ func (o *output) enqueue(p *egress.Packet, now time.Time) (needKeyframe bool) {
 			return false
 		}
 		o.queue.push(queuedPacket{p, now, o.cut})
+		o.grow(len(p.Payload))
 		o.cut = false
 		return false
 	}
@@ -109,10 +110,11 @@ func (o *output) enqueue(p *egress.Packet, now time.Time) (needKeyframe bool) {
 	}
 	if o.hasPending() {
 		late := now.Sub(o.oldest())
-		if p.Key && late > lateAfter || late > dropAfter || o.size > maxQueuedBytes {
+		if p.Key && late > lateAfter || late > dropAfter || o.size > maxQueuedBytes || o.link.account.MustDrop(o.link.queued, late) {
 			o.link.drop(len(o.backlog) + o.queue.len())
 			o.queue.clear()
-			o.backlog, o.size, o.cut, o.waitKey = nil, 0, true, !p.Key
+			o.grow(-o.size)
+			o.backlog, o.cut, o.waitKey = nil, true, !p.Key
 		}
 		if o.waitKey {
 			o.link.drop(1)
@@ -121,9 +123,16 @@ func (o *output) enqueue(p *egress.Packet, now time.Time) (needKeyframe bool) {
 	}
 	o.waitKey = false
 	o.queue.push(queuedPacket{p, now, o.cut})
-	o.size += len(p.Payload)
+	o.grow(len(p.Payload))
 	o.cut = false
 	return false
+}
+
+// grow changes the size of the queue. The caller must hold link.mu.
+func (o *output) grow(change int) {
+	o.size += change
+	o.link.queued += change
+	o.link.account.SetRounded(o.link.queued)
 }
 
 // next dequeues the next packet to send. The caller must hold link.mu.
@@ -137,7 +146,7 @@ func (o *output) next() (w queuedPacket, ok bool) {
 		return w, false
 	}
 	w = o.queue.pop()
-	o.size -= len(w.p.Payload)
+	o.grow(-len(w.p.Payload))
 	return w, true
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -41,6 +42,8 @@ type Config struct {
 	// Region is this node's region, and may be empty. A room is sent to each other region
 	// once, in addition to Fanout.
 	Region string
+	// Memory is set by the node. Its type is internal, so other programs leave it nil.
+	Memory *memory.Ledger
 }
 
 // Relay sends rooms to other nodes and receives rooms from them.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -199,4 +201,22 @@ func TestPacketPathDoesNotAllocate(t *testing.T) {
 	if n := testing.AllocsPerRun(200, step); n > 0 {
 		t.Errorf("%v allocations for ten packets", n)
 	}
+}
+
+func TestQueueGivesWayWhenMemoryIsShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 1<<30)
+		l := &link{relay: New(Config{}), wake: make(chan struct{}, 1), account: ledger.OpenRoom("demo", memory.Queues)}
+		o := &output{link: l, video: true}
+		o.enqueue(&egress.Packet{Seq: 1, Key: true, Payload: make([]byte, 1<<20)}, time.Now())
+		time.Sleep(2 * memory.MinLag)
+		if o.enqueue(&egress.Packet{Seq: 2}, time.Now()) || l.account.Size() < 1<<20 {
+			t.Errorf("got %d bytes charged, want the whole queue of 1 MiB", l.account.Size())
+		}
+		testledger.MakeShort(t, ledger, "demo")
+		synctest.Wait()
+		if !o.enqueue(&egress.Packet{Seq: 3}, time.Now()) || l.account.Size() >= 1<<20 {
+			t.Errorf("got %d bytes charged, want a skip to the next keyframe", l.account.Size())
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 const (
@@ -14,6 +15,8 @@ const (
 	maxQueueSize = 24 << 20
 	// packetOverhead is the memory of a queued packet besides its payload.
 	packetOverhead = 256
+	// entrySize is the size of a queuedPacket.
+	entrySize = 40
 	// maxFrameWait is how long packets wait for a marker bit while more arrive.
 	maxFrameWait = 10 * time.Millisecond
 )
@@ -33,17 +36,29 @@ type queue struct {
 	packets    []queuedPacket // those before head have been sent
 	head, size int
 	overflowed bool // packets are dropped until a keyframe
+	account    *memory.Account
 }
 
 // push adds a packet, unless a keyframe must come first. It reports whether the client needs one.
 func (q *queue) push(p queuedPacket, key bool) (needsKey bool) {
-	if q.size > maxQueueSize || key && q.lag(p.since) > maxLag {
-		*q = queue{overflowed: true}
+	if lag := q.lag(p.since); q.size > maxQueueSize || key && lag > maxLag || q.account.MustDrop(q.size, lag) {
+		*q = queue{overflowed: true, account: q.account}
 	}
 	if q.overflowed = q.overflowed && !key; !q.overflowed {
 		q.packets, q.size = append(q.packets, p), q.size+p.size()
 	}
+	q.charge(p.since)
 	return q.overflowed || q.lag(p.since) > maxLag
+}
+
+// charge updates the account. A client that keeps up is not charged for the payloads, which the
+// track holds anyway: otherwise an audience that joins would count the keyframe cache once each.
+func (q *queue) charge(now time.Time) {
+	size := cap(q.packets) * entrySize
+	if q.lag(now) > memory.MinLag {
+		size += q.size
+	}
+	q.account.SetRounded(size)
 }
 
 // pop removes the first packet, which must exist.

@@ -10,6 +10,8 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 // source has a clock of 1000 Hz.
@@ -113,4 +115,27 @@ func TestPacketsDoNotAllocate(t *testing.T) {
 	}); n != 0 {
 		t.Errorf("got %v allocations, want 0", n)
 	}
+}
+
+func TestOnlyASlowClientIsChargedAndGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 1<<30)
+		s, src := newVideo()
+		s.queue.account = ledger.OpenRoom("demo", memory.Queues)
+		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
+		if got := s.queue.account.Size(); got >= 1<<20 {
+			t.Errorf("got %d bytes charged for a payload that the track still holds", got)
+		}
+		time.Sleep(2 * memory.MinLag)
+		if s.Write(packet(12, 2, false)); s.queue.account.Size() < 1<<20 {
+			t.Errorf("got %d bytes charged for a queue of 1 MiB", s.queue.account.Size())
+		}
+		testledger.MakeShort(t, ledger, "demo")
+		synctest.Wait()
+		if s.Write(packet(13, 3, false)); s.queue.account.Size() >= 1<<20 || src.requests == 0 {
+			t.Errorf("got %d bytes and %d keyframe requests, want a skip to the next keyframe", s.queue.account.Size(), src.requests)
+		}
+		s.Write(packet(14, 4, true))
+		wantQueue(t, s, "5@4")
+	})
 }

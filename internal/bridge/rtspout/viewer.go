@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/placement"
@@ -143,6 +144,7 @@ func (v *viewer) send(write func([]byte) error) {
 	outputs := map[string]sfu.Output{}
 	for _, s := range v.streams {
 		if s.channels != nil {
+			s.queue.account = memory.AccountOf(v.session.Info().Labels.Value).Part(memory.Queues) // it closes with the session
 			outputs[s.kind] = s
 		}
 	}
