@@ -111,7 +111,7 @@ func (g *Gateway) openRooms(context.Context) error {
 	rooms := cfg.sfu(g.onRoomEvent, g.log)
 	rooms.OnLayer, rooms.Memory = g.collector.OnLayer, g.memory
 	g.sfu = sfu.NewRooms(rooms, g.log)
-	g.relay = relay.New(relay.Config{Rooms: g.sfu, Node: g.node.ID, Region: cfg.Region, Log: g.log, Fanout: cfg.RelayFanout})
+	g.relay = relay.New(relay.Config{Rooms: g.sfu, Node: g.node.ID, Region: cfg.Region, Log: g.log, Fanout: cfg.RelayFanout, Memory: g.memory})
 	g.edges = placement.NewEdges(g.node, g.rpc, g.sfu, g.relay, g.log)
 	g.whip = &whip.Endpoint{Rooms: g.sfu, Sessions: sessions}
 	g.whep = &whep.Endpoint{Rooms: g.sfu, Sessions: sessions, CounterOffer: cfg.WHEPCounterOffer, ServerOffer: cfg.WHEPServerOffer}
@@ -131,8 +131,8 @@ func (g *Gateway) openRooms(context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.composer = newComposer(cfg, g.log)
-	archive.Rooms, archive.Composer = g.sfu, g.composer
+	g.composer = newComposer(cfg, g.memory, g.log)
+	archive.Rooms, archive.Composer, archive.Memory = g.sfu, g.composer, g.memory
 	// The directory must exist to be locked. If it cannot be created, the first recording reports why.
 	_ = os.MkdirAll(archive.Dir, 0o700)
 	g.record, err = record.Open(record.Config{Archive: archive, Node: g.node, RPC: g.rpc, BaseURL: g.url, Publish: g.onRecordingEvent})

@@ -19,7 +19,7 @@ import (
 
 // openWorkers creates the components that run ffmpeg. None of them starts it yet.
 func openWorkers(g *Gateway) (_ feature, err error) {
-	g.ffmpeg = ffmpeg.New(g.cfg.FFmpeg, g.log).WithMaxPixels(g.cfg.TranscodeMaxPixels)
+	g.ffmpeg = ffmpeg.New(g.cfg.FFmpeg, g.log).WithMaxPixels(g.cfg.TranscodeMaxPixels).WithLedger(g.memory)
 	if _, err := g.ffmpeg.Path(); err != nil && isSet(g.cfg.FFmpeg) {
 		g.log.Warn("--ffmpeg cannot be run, so this node does not transcode", "error", err)
 	}
@@ -28,7 +28,7 @@ func openWorkers(g *Gateway) (_ feature, err error) {
 		return feature{}, err
 	}
 	g.transcodePool = workers.New(workers.Config{
-		Node: g.node, RPC: g.rpc, FFmpeg: g.ffmpeg, Encoder: g.encoder, Slots: g.cfg.TranscodeSlots, Load: g.admission.Status, Log: g.log,
+		Node: g.node, RPC: g.rpc, FFmpeg: g.ffmpeg, Encoder: g.encoder, Slots: g.cfg.TranscodeSlots, Load: g.admission.Status, Memory: g.memory, Log: g.log,
 	})
 	return feature{close: g.transcodePool.Close, collect: g.transcodePool.Collect}, nil
 }
@@ -40,7 +40,7 @@ func openTranscode(g *Gateway) (feature, error) {
 		return feature{}, settingError("transcode-ladder", err)
 	}
 	s := transcode.New(transcode.Config{
-		Rooms: g.sfu, Encoders: g.transcodePool, Ladder: ladder, MaxPixels: g.encoder.MaxPixels(), Log: g.log,
+		Rooms: g.sfu, Encoders: g.transcodePool, Ladder: ladder, MaxPixels: g.encoder.MaxPixels(), Memory: g.memory, Log: g.log,
 		Enabled: func(name string) bool {
 			r, _ := g.node.Registry.Room(name)
 			return r.Transcode
@@ -60,7 +60,7 @@ func openHLS(g *Gateway) (feature, error) {
 	service := hls.New(hls.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
 		IsPublic: g.access.Playlists.IsPublic, Demand: g.demand,
-		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Log: g.log,
+		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Memory: g.memory, Log: g.log,
 	})
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url, OnSent: g.uplink.CountDownload}
 	handlers.OnViewer = func(room string, client netip.Addr) { g.audience.AddAddress(room, client) } // openReports runs later
@@ -85,7 +85,7 @@ func openMix(g *Gateway) (feature, error) {
 		Node: g.node.ID, Settings: g.node.Registry.Room, Owns: g.node.Owns, Rooms: g.sfu,
 		FFmpeg: g.ffmpeg, Encoder: g.encoder, Reserve: g.transcodePool.Reserve, FreePlace: g.access.Sessions.FreePlaceForMix, Log: g.log,
 	})
-	thumbnails := thumbnail.New(g.sfu, g.ffmpeg, g.encoder, g.log)
+	thumbnails := thumbnail.New(g.sfu, g.ffmpeg, g.encoder, g.memory, g.log)
 	return feature{
 		run: mixes.Run, apply: mixes.Apply, onRoomEvent: mixes.OnRoomEvent, collect: mixes.Collect, warnings: mixes.Warnings,
 		routes: func(locate *api.Locator) []api.Route {

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/control"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/calls"
 	"github.com/sluicemedia/sluice/internal/calls/datachannel"
 	"github.com/sluicemedia/sluice/internal/calls/direct"
@@ -30,8 +31,8 @@ const composeCPULimit = 0.75
 
 // newComposer returns the archive's composer. Its ffmpeg is not g.ffmpeg, whose CPU time counts
 // as load: a composite must not be the reason for refusing a viewer or a rung.
-func newComposer(cfg *Config, log *slog.Logger) *compose.Composer {
-	return &compose.Composer{FFmpeg: ffmpeg.New(cmp.Or(cfg.RecordFFmpeg, cfg.FFmpeg), log).WithMaxPixels(cfg.TranscodeMaxPixels)}
+func newComposer(cfg *Config, ledger *memory.Ledger, log *slog.Logger) *compose.Composer {
+	return &compose.Composer{FFmpeg: ffmpeg.New(cmp.Or(cfg.RecordFFmpeg, cfg.FFmpeg), log).WithMaxPixels(cfg.TranscodeMaxPixels).WithLedger(ledger)}
 }
 
 // openCompose makes composing give way to the node's load.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // Names of protocols, as in the API. Each includes its variant over TLS.
@@ -51,6 +53,9 @@ type Encoder interface {
 type Remote struct {
 	URL    *url.URL
 	Secret string // the password, stream key, passphrase or token; may be empty
+	// Account is charged for what is on its way to the server. Its owner ends the connection when
+	// it ends. It may be nil.
+	Account *memory.Account
 }
 
 // Dialer reaches only the addresses that the node's settings allow. For others it returns ErrAddress.

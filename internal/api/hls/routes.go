@@ -196,6 +196,9 @@ func (h *Handlers) media(w http.ResponseWriter, r *api.Request, generation, file
 		return err
 	}
 	response, err := h.get(w, r, request)
+	if err == nil {
+		defer h.Service.Sending(w, room.Name, response)()
+	}
 	switch public := request.IsPublic(); {
 	case err == nil && public:
 		return h.send(w, r, response.Body, mediaType, cacheMedia)

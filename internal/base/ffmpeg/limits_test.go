@@ -1,7 +1,6 @@
 package ffmpeg
 
 import (
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -26,27 +25,6 @@ func TestMemoryLimitFollowsPixels(t *testing.T) {
 		if got := New("", nil).WithMaxPixels(pixels).childMemory; got != want {
 			t.Errorf("%d pixels: got %d bytes, want %d", pixels, got, want)
 		}
-	}
-}
-
-// Each of a room's many children is smaller than the only child of another.
-func TestRoomWithMostMemoryLosesAChild(t *testing.T) {
-	tool := New("", nil)
-	var killed []int64
-	for _, c := range []struct {
-		room   string
-		memory int64
-	}{{"normal", 40}, {"", 9}, {"", 8}, {"greedy", 20}, {"greedy", 22}, {"greedy", 21}, {"greedy", 23}} {
-		p := &Process{room: c.room, cancel: func(err error) {
-			if errors.Is(err, ErrMemory) {
-				killed = append(killed, c.memory)
-			}
-		}}
-		tool.children[p] = struct{}{}
-		tool.recordMemory(p, c.memory, 100)
-	}
-	if want := []int64{22, 23}; !slices.Equal(killed, want) {
-		t.Errorf("got the children with %v bytes killed, want %v", killed, want)
 	}
 }
 

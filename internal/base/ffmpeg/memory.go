@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/resource"
 )
 
@@ -24,9 +25,30 @@ const (
 // ErrMemory means that a child was killed because of the memory that it used.
 var ErrMemory = errors.New("memory limit exceeded")
 
-// sharedMemory returns the limit of a Tool's children together: three quarters of the memory of
-// the node's control group or machine.
-func sharedMemory() int64 {
+// WithLedger charges the children's resident memory to a ledger, and returns t. Call it before the
+// first Start.
+func (t *Tool) WithLedger(l *memory.Ledger) *Tool {
+	t.ledger = l
+	return t
+}
+
+// admit opens the account of a child. It returns memory.ErrShort if the owner has to give way.
+// A check is small and serves every caller, so it is not refused.
+func (t *Tool) admit(c Command) (*memory.Account, error) {
+	account := c.Account.Part(memory.Processes)
+	if account == nil {
+		account = t.ledger.OpenRoom(c.Room, memory.Processes)
+	}
+	if err := account.Check(); err != nil && !c.Check {
+		account.Close()
+		return nil, err
+	}
+	return account, nil
+}
+
+// availableMemory returns three quarters of the memory of the control group or machine. No child
+// may use more, even without a ledger.
+func availableMemory() int64 {
 	group, _ := resource.System().Memory()
 	if limit := group.Within(machineMemory()).Limit; limit > 0 {
 		return int64(limit / 4 * 3)
@@ -34,9 +56,9 @@ func sharedMemory() int64 {
 	return math.MaxInt64
 }
 
-// watchMemory enforces the limits on memory until ctx is done.
+// watchMemory charges the child's memory and enforces its limit until ctx is done.
 func (p *Process) watchMemory(ctx context.Context) {
-	shared := p.tool.sharedMemory()
+	limit := min(p.tool.childMemory, p.tool.availableMemory())
 	timer := time.NewTimer(minInterval)
 	defer timer.Stop()
 	for {
@@ -45,51 +67,11 @@ func (p *Process) watchMemory(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
-		left := p.tool.recordMemory(p, processMemory(p.PID()), shared)
-		timer.Reset(min(max(time.Duration(float64(left)/growthRate*float64(time.Second)), minInterval), maxInterval))
-	}
-}
-
-// recordMemory notes what a child uses, and kills a child if a limit is exceeded. It returns
-// how many bytes p may still grow.
-func (t *Tool) recordMemory(p *Process, used, shared int64) (left int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p.memory = used; used > t.childMemory {
-		p.evict(fmt.Errorf("%w: it used more than %d MiB", ErrMemory, t.childMemory>>20))
-	}
-	var total int64
-	for c := range t.children {
-		if !c.evicted {
-			total += c.memory
+		used := processMemory(p.PID())
+		p.account.Set(used)
+		if used > limit {
+			p.cancel(fmt.Errorf("%w: it used more than %d MiB", ErrMemory, limit>>20))
 		}
+		timer.Reset(min(max(time.Duration(float64(limit-used)/growthRate*float64(time.Second)), minInterval), maxInterval))
 	}
-	if total > shared {
-		t.largestOfLargestRoom().evict(fmt.Errorf("%w: all ffmpeg processes used more than %d MiB, and its room the most", ErrMemory, shared>>20))
-	}
-	return min(t.childMemory-used, shared-total)
-}
-
-// largestOfLargestRoom returns the child to kill when memory is short, so that many small
-// children of one room do not displace another's. The caller holds t.mu, and there is a child.
-func (t *Tool) largestOfLargestRoom() (largest *Process) {
-	rooms := make(map[string]int64)
-	for c := range t.children {
-		if !c.evicted && c.room != "" {
-			rooms[c.room] += c.memory
-		}
-	}
-	charge := func(c *Process) int64 { return max(rooms[c.room], c.memory) }
-	for c := range t.children {
-		if !c.evicted && (largest == nil || charge(c) > charge(largest) || charge(c) == charge(largest) && c.memory > largest.memory) {
-			largest = c
-		}
-	}
-	return largest
-}
-
-// evict kills a child, whose memory then counts as free. The caller holds Tool.mu.
-func (p *Process) evict(cause error) {
-	p.evicted = true
-	p.cancel(cause)
 }

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -18,13 +20,13 @@ const allocateArgument = "allocate"
 
 func allocate() {
 	const step = 16 << 20
-	memory, err := syscall.Mmap(-1, 0, 1<<30, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
+	mapped, err := syscall.Mmap(-1, 0, 1<<30, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
 	if err != nil {
 		panic(err)
 	}
-	for in := bufio.NewScanner(os.Stdin); in.Scan(); memory = memory[step:] {
+	for in := bufio.NewScanner(os.Stdin); in.Scan(); mapped = mapped[step:] {
 		for i := 0; i < step; i += os.Getpagesize() {
-			memory[i] = 1
+			mapped[i] = 1
 		}
 	}
 }
@@ -44,19 +46,13 @@ func startAllocator(t *testing.T, tool *Tool, room string, mebibytes int) *Proce
 
 func TestMemoryIsLimited(t *testing.T) {
 	for name, limit := range map[string]func(*Tool){
-		"of one child":    func(tool *Tool) { tool.childMemory = 128 << 20 },
-		"of all children": func(tool *Tool) { tool.sharedMemory = func() int64 { return 192 << 20 } },
+		"of one child":   func(tool *Tool) { tool.childMemory = 128 << 20 },
+		"of the machine": func(tool *Tool) { tool.availableMemory = func() int64 { return 128 << 20 } },
 	} {
 		t.Run(name, func(t *testing.T) {
 			tool := New(os.Args[0], nil)
 			limit(tool)
-			normal := startAllocator(t, tool, "normal", 16)
-			testwait.Eventually(t, "the first child is measured", func() bool {
-				tool.mu.Lock()
-				defer tool.mu.Unlock()
-				return normal.memory >= 16<<20
-			})
-			greedy := startAllocator(t, tool, "greedy", 256)
+			normal, greedy := startAllocator(t, tool, "normal", 16), startAllocator(t, tool, "greedy", 256)
 			testwait.Eventually(t, "a child is killed", func() bool { return tool.Running() < 2 })
 			normal.In[0].Close()
 			greedy.In[0].Close()
@@ -65,6 +61,46 @@ func TestMemoryIsLimited(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each of a room's children is smaller than the only child of another.
+func TestRoomWithMostMemoryGivesWay(t *testing.T) {
+	ledger := testledger.Start(t, 256<<20) // children may use 192 MiB
+	tool := New(os.Args[0], nil).WithLedger(ledger)
+	normal := startAllocator(t, tool, "normal", 64)
+	testwait.Eventually(t, "the first child is charged", func() bool { return normal.account.Size() >= 64<<20 })
+	var greedy []*Process
+	for range 4 {
+		greedy = append(greedy, startAllocator(t, tool, "greedy", 0))
+	}
+	for _, p := range greedy {
+		_, _ = fmt.Fprint(p.In[0], "\n\n\n") // it may have been killed
+	}
+	testwait.Eventually(t, "a child is killed", func() bool { return tool.Running() < 5 })
+	killed := 0
+	for _, p := range greedy {
+		p.In[0].Close()
+		if err := p.Wait(); errors.Is(err, ErrMemory) && errors.Is(err, memory.ErrShort) {
+			killed++
+		}
+	}
+	normal.In[0].Close()
+	if err := normal.Wait(); killed == 0 || err != nil {
+		t.Errorf("got %d children killed, and %v for the other room; want at least one and nil", killed, err)
+	}
+	if left := ledger.Usage(0).Bytes["processes"]; left != 0 {
+		t.Errorf("got %d bytes charged without children, want 0", left)
+	}
+}
+
+func TestChildOfLargestRoomIsRefused(t *testing.T) {
+	ledger := testledger.Start(t, testledger.Small)
+	tool := New(os.Args[0], nil).WithLedger(ledger)
+	testledger.MakeShort(t, ledger, "greedy")
+	if _, err := tool.Start(t.Context(), Command{Room: "greedy", Args: []string{allocateArgument}}); !errors.Is(err, memory.ErrShort) {
+		t.Errorf("got %v, want %v", err, memory.ErrShort)
+	}
+	startAllocator(t, tool, "normal", 0)
 }
 
 func TestKernelKillsAChildFirst(t *testing.T) {

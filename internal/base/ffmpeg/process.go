@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // stderrDelay is how long a descendant of an exited child may keep its stderr open.
@@ -18,7 +20,9 @@ const stderrDelay = time.Second
 // Command describes a child.
 type Command struct {
 	Name string // what the child is for, in errors and the log
-	// Room is charged for the child's memory. Without one, the child is charged alone.
+	// Account is that of the work that the child belongs to, and is charged for its memory.
+	Account *memory.Account
+	// Room is charged if there is no Account. Children without either count as one caller.
 	Room string
 	// Args are the arguments. Those that equal InputURL(i) or OutputURL(i) name pipes. Each
 	// input without a PixelLimit gets that of the Tool.
@@ -40,31 +44,36 @@ type Process struct {
 	In  []io.WriteCloser
 	Out []io.ReadCloser
 
-	tool   *Tool
-	cmd    *exec.Cmd
-	check  bool // Command.Check
-	room   string
-	cancel context.CancelCauseFunc
-	stderr tail
-	done   chan struct{}
-	err    error // set before done is closed
+	tool    *Tool
+	cmd     *exec.Cmd
+	check   bool // Command.Check
+	account *memory.Account
+	cancel  context.CancelCauseFunc
+	stderr  tail
+	done    chan struct{}
+	err     error // set before done is closed
 
-	// The latest measurements. Tool.mu guards these fields.
-	cpu     time.Duration
-	memory  int64 // bytes
-	evicted bool  // it is being killed for its memory
+	cpu time.Duration // the latest measurement; Tool.mu guards it
 }
 
 // Start starts a child, which is killed when ctx ends or it takes too much memory. The error
-// wraps ErrMissing if the program does not exist.
+// wraps ErrMissing if the program does not exist, and memory.ErrShort if the child's owner has to
+// give way.
 func (t *Tool) Start(ctx context.Context, c Command) (*Process, error) {
 	path, err := t.Path()
 	if err != nil {
 		return nil, err
 	}
+	account, err := t.admit(c)
+	if err != nil {
+		return nil, fmt.Errorf("start ffmpeg (%s): %w", c.Name, err)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
+	if !c.Check {
+		account.OnEnd(func() { cancel(fmt.Errorf("%w: %w", ErrMemory, memory.ErrShort)) })
+	}
 	cmd := exec.CommandContext(ctx, path, t.limitPixels(c.Args)...) //nolint:gosec // the operator names the program
-	p := &Process{tool: t, cmd: cmd, check: c.Check, room: c.Room, cancel: cancel, done: make(chan struct{})}
+	p := &Process{tool: t, cmd: cmd, check: c.Check, account: account, cancel: cancel, done: make(chan struct{})}
 	cmd.Stderr, cmd.WaitDelay = &p.stderr, stderrDelay
 	isolate(cmd)
 	configure(cmd, c)
@@ -77,6 +86,7 @@ func (t *Tool) Start(ctx context.Context, c Command) (*Process, error) {
 	pipes.closeChildEnds()
 	if err != nil {
 		cancel(nil)
+		account.Close()
 		p.closePipes()
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w: %w", ErrMissing, err)
@@ -113,6 +123,7 @@ func (p *Process) run(ctx context.Context, c Command, pipes *pipeSet, started ch
 	err = p.cmd.Wait()
 	stopWatching()
 	watcher.Wait()
+	p.account.Close()
 	release()
 	pipes.childExited()
 	t.mu.Lock()
@@ -135,7 +146,7 @@ func (p *Process) run(ctx context.Context, c Command, pipes *pipeSet, started ch
 
 // Wait waits until the child has exited. It returns nil for status 0, and otherwise an
 // *ExitError, which wraps the context's error if Kill or the context ended the child, and
-// ErrMemory if a limit did.
+// ErrMemory if its limit or the ledger did.
 func (p *Process) Wait() error {
 	<-p.done
 	return p.err

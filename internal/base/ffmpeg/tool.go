@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // Off is the path that disables ffmpeg.
@@ -30,15 +32,16 @@ type Tool struct {
 	loopback bool
 	warnOnce sync.Once // about a restriction that the system refuses
 
-	maxPixels    int
-	childMemory  int64        // the limit of each child, in bytes
-	sharedMemory func() int64 // the limit of all together
+	maxPixels       int
+	childMemory     int64        // the limit of each child, in bytes
+	availableMemory func() int64 // may lower that limit
+	ledger          *memory.Ledger
 
 	probeTimeout time.Duration
 	probing      chan struct{} // a semaphore that guards probed
 	probed       probeResult
 
-	mu       sync.Mutex // guards the fields below, and the measurements in each Process
+	mu       sync.Mutex // guards the fields below, and Process.cpu
 	children map[*Process]struct{}
 	exited   usage // of the children that have exited
 }
@@ -60,7 +63,7 @@ func New(path string, log *slog.Logger) *Tool {
 	}
 	return &Tool{
 		path: path, log: log, loopback: runtime.GOOS == "windows",
-		maxPixels: DefaultMaxPixels, childMemory: childMemory, sharedMemory: sync.OnceValue(sharedMemory),
+		maxPixels: DefaultMaxPixels, childMemory: childMemory, availableMemory: sync.OnceValue(availableMemory),
 		probeTimeout: probeTimeout, probing: make(chan struct{}, 1), children: map[*Process]struct{}{},
 	}
 }

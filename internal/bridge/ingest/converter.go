@@ -45,12 +45,11 @@ var (
 // converter turns AAC or MP3 into Opus, and restarts ffmpeg when it fails.
 type converter struct {
 	tool    *ffmpeg.Tool
-	room    string // is charged for the memory
 	bitrate int
 	emit    func(pts time.Duration, packet []byte)
 	log     *slog.Logger
 	in      chan bridge.Frame
-	account *memory.Account // for the frames in the queue
+	account *memory.Account // for the frames in the queue, and the process
 	failing atomic.Bool
 }
 
@@ -102,7 +101,7 @@ func (c *converter) convert(ctx context.Context, first bridge.Frame) error {
 	defer stop(nil)
 	packet := make([]byte, c.bitrate/bitrateStep)
 	args := strings.Fields(fmt.Sprintf(opusArgs, ffmpeg.InputURL(0), len(packet)*bitrateStep, ffmpeg.OutputURL(0)))
-	process, err := c.tool.Start(ctx, ffmpeg.Command{Name: "audio to Opus", Room: c.room, Args: args, Inputs: 1, Outputs: 1, Urgent: true})
+	process, err := c.tool.Start(ctx, ffmpeg.Command{Name: "audio to Opus", Account: c.account, Args: args, Inputs: 1, Outputs: 1, Urgent: true})
 	if err != nil {
 		return err
 	}

@@ -117,7 +117,7 @@ func FuzzFrame(f *testing.F) {
 			t.Fatalf("got %d bytes from %d", len(frame.Data), len(data))
 		}
 		capability, _ := frameio.Capability(frame.Format.Codec)
-		out := track{codec: frame.Format.Codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, nil)}
+		out := track{codec: frame.Format.Codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, nil, nil)}
 		if out.codec == frames.Opus {
 			_ = out.writeAudio(origin, frame.Data) // it may be too large
 		} else if err := out.write(origin, frame.Data); err != nil {

@@ -89,7 +89,7 @@ func (m *media) startConverter(ctx context.Context) *converter {
 		return c
 	}
 	c := &converter{
-		tool: m.cfg.FFmpeg, room: m.labels.Room, bitrate: m.cfg.AudioBitrate, in: make(chan bridge.Frame, converterQueue),
+		tool: m.cfg.FFmpeg, bitrate: m.cfg.AudioBitrate, in: make(chan bridge.Frame, converterQueue),
 		log:     m.cfg.Log.With("room", m.labels.Room, "publication", m.labels.Publication),
 		account: memory.AccountOf(m.labels.Value).Part(memory.Frames),
 		emit: func(pts time.Duration, packet []byte) {
@@ -130,7 +130,7 @@ func (m *media) prepare(t **track, codec string, at time.Duration) error {
 		if m.added++; m.added > maxTracks {
 			return sfu.ErrTooMany
 		}
-		next, err := addTrack(m.claim, codec, m.requestKeyframe)
+		next, err := addTrack(m.claim, memory.AccountOf(m.labels.Value), codec, m.requestKeyframe)
 		if err != nil {
 			return err
 		}

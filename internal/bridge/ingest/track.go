@@ -6,6 +6,7 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -21,14 +22,15 @@ type track struct {
 }
 
 // addTrack adds a track of a codec that frameio.Capability knows. requestKeyframe may be nil.
-func addTrack(claim *sfu.Claim, codec string, requestKeyframe func()) (_ *track, err error) {
+func addTrack(claim *sfu.Claim, account *memory.Account, codec string, requestKeyframe func()) (_ *track, err error) {
 	capability, _ := frameio.Capability(codec)
-	t := &track{codec: codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, requestKeyframe)}
+	t := &track{codec: codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, account, requestKeyframe)}
 	cfg := t.packets.TrackConfig()
 	if requestKeyframe == nil { // so that viewers start from the cache, without waiting for a response
 		cfg.Codec.RTCPFeedback = nil
 	}
 	if t.track, err = claim.AddTrack(cfg, t.packets); err != nil {
+		t.packets.Close()
 		return nil, err
 	}
 	t.packets.Bypass(t.track)

@@ -9,10 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
-const connectTimeout = 15 * time.Second
+const (
+	connectTimeout = 15 * time.Second
+	// writerMemory estimates the bytes of the packets that a writer keeps for retransmission.
+	writerMemory = 1 << 20
+)
 
 // connection writes a queue's frames to a destination.
 type connection struct {
@@ -24,6 +29,9 @@ type connection struct {
 
 // run connects and writes until that fails or ctx ends. It returns why, after closing the connection.
 func (c *connection) run(ctx context.Context, d *destination) error {
+	defer c.queue.close()
+	writing := d.remote.Account.Part(memory.Queues)
+	defer writing.Close()
 	setup, cancel := context.WithTimeout(ctx, connectTimeout)
 	w, err := d.push(setup, d.Dialer, d.remote, c.audio, c.video)
 	cancel()
@@ -35,11 +43,14 @@ func (c *connection) run(ctx context.Context, d *destination) error {
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() { c.watch(ctx, w) })
-	for {
+	for largest := 0; ; {
 		f, ok := c.queue.pop(ctx)
 		if !ok {
 			return ctx.Err()
 		}
+		// A writer copies the frame to a buffer, which it reuses.
+		largest = max(largest, len(f.Data))
+		writing.SetRounded(writerMemory + largest + len(f.Data))
 		f.PTS, f.DTS = f.PTS-c.origin, f.DTS-c.origin
 		if err := w.Write(f); errors.Is(err, os.ErrDeadlineExceeded) {
 			return errTooSlow

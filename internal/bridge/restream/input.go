@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -42,10 +43,11 @@ type input struct {
 
 // inputs is the set of tracks being read.
 type inputs struct {
-	epoch  time.Time
-	frames chan frame
-	all    []*input
-	wg     sync.WaitGroup
+	epoch   time.Time
+	account *memory.Account
+	frames  chan frame
+	all     []*input
+	wg      sync.WaitGroup
 }
 
 // open returns the input of a track, and starts it if necessary. It returns nil for nil.
@@ -56,7 +58,7 @@ func (s *inputs) open(ctx context.Context, t *sfu.Track, session string) *input 
 	if i := slices.IndexFunc(s.all, func(in *input) bool { return in.track == t }); i >= 0 {
 		return s.all[i]
 	}
-	r, err := frameio.Tap(t)
+	r, err := frameio.Tap(t, s.account)
 	if err != nil { // an unknown codec counts as a missing track
 		return nil
 	}

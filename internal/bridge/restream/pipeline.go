@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -44,15 +45,17 @@ type pipeline struct {
 	aac      *aacTrack                 // nil before start, or without hasAAC
 	encoded  <-chan playout.AudioFrame // nil without aac
 
-	conn *connection // nil before start
-	send func(bridge.Frame)
+	conn        *connection // nil before start
+	send        func(bridge.Frame)
+	interleaved *memory.Account // for the interleaver
 }
 
 func newPipeline(d *destination) *pipeline {
 	return &pipeline{
 		destination: d,
-		inputs:      inputs{frames: make(chan frame)},
+		inputs:      inputs{account: d.remote.Account, frames: make(chan frame)},
 		selector:    selector{transcoder: d.Transcoder, room: d.room, muxed: d.muxed},
+		interleaved: d.remote.Account.Part(memory.Queues),
 		failed:      make(chan error, 1),
 		video:       videoTrack{muxed: d.muxed},
 	}
@@ -68,6 +71,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		p.selector.close()
 		p.inputs.wg.Wait()
 		p.wg.Wait()
+		p.interleaved.Close()
 	}()
 	p.hasAAC = p.muxed && p.canEncodeAAC(ctx)
 	p.inputs.epoch = time.Now().Add(-timelineStart)
@@ -229,14 +233,14 @@ func (p *pipeline) startWithoutPicture(ctx context.Context, now time.Duration) e
 
 // start opens the connection. video may be nil.
 func (p *pipeline) start(ctx context.Context, video *bridge.Format, origin time.Duration) {
-	c := &connection{video: video, origin: origin, queue: &sendQueue{ready: make(chan struct{}, 1)}}
+	c := &connection{video: video, origin: origin, queue: newSendQueue(p.remote.Account)}
 	p.conn, p.send, p.audioEnd = c, c.queue.push, origin
 	switch {
 	case p.hasAAC:
 		if video != nil {
-			p.send = (&interleaver{send: c.queue.push}).push
+			p.send = (&interleaver{send: c.queue.push, held: frameList{account: p.interleaved}}).push
 		}
-		encoder := playout.NewAACEncoder(p.FFmpeg, "destination audio", p.room, p.Log.With("room", p.room))
+		encoder := playout.NewAACEncoder(p.FFmpeg, "destination audio", p.remote.Account, p.Log.With("room", p.room))
 		p.wg.Go(func() { encoder.Run(ctx) })
 		p.aac, p.encoded = newAACTrack(encoder, p.send, origin, p.now()), encoder.Frames()
 		c.audio = p.aac.format

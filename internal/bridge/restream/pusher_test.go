@@ -221,7 +221,7 @@ func TestStalledDestination(t *testing.T) {
 	inStudio(t, func(s *studio) {
 		video := &stream{tag: "a", padding: 30_000}
 		s.publish("main", video)
-		viewer, err := frameio.Tap(video.track)
+		viewer, err := frameio.Tap(video.track, nil)
 		s.must(err)
 		s.wg.Go(func() {
 			defer viewer.Close()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -20,6 +21,7 @@ const (
 	// Limits of a frameList.
 	maxListBytes  = 2 * bridge.MaxFrameSize
 	maxListFrames = 2048
+	minListBytes  = 256 << 10 // whatever the allowance; enough for maxAudioLag
 )
 
 type queuedFrame struct {
@@ -29,22 +31,27 @@ type queuedFrame struct {
 
 // frameList holds frames in the order in which they came.
 type frameList struct {
-	frames []queuedFrame
-	bytes  int
+	frames  []queuedFrame
+	bytes   int
+	account *memory.Account
 }
 
 func (l *frameList) push(f bridge.Frame) {
 	l.frames, l.bytes = append(l.frames, queuedFrame{f, time.Now()}), l.bytes+len(f.Data)
+	l.account.SetRounded(l.bytes)
 }
 
 func (l *frameList) pop() bridge.Frame {
 	f := l.frames[0].Frame
 	l.frames[0] = queuedFrame{}
 	l.frames, l.bytes = l.frames[1:], l.bytes-len(f.Data)
+	l.account.SetRounded(l.bytes)
 	return f
 }
 
-func (l *frameList) isFull() bool { return l.bytes > maxListBytes || len(l.frames) > maxListFrames }
+func (l *frameList) isFull() bool {
+	return l.bytes > maxListBytes || len(l.frames) > maxListFrames || l.bytes > minListBytes && l.account.MustDrop(l.bytes, l.age())
+}
 
 // age returns how long the first frame has waited, or 0.
 func (l *frameList) age() time.Duration {
@@ -65,6 +72,23 @@ type sendQueue struct {
 	dropped      time.Time // when frames were last dropped since then
 }
 
+// newSendQueue returns a queue that is charged to parts of an account. The caller must close it.
+func newSendQueue(account *memory.Account) *sendQueue {
+	q := &sendQueue{ready: make(chan struct{}, 1)}
+	q.audio.account, q.video.account = account.Part(memory.Queues), account.Part(memory.Queues)
+	q.video.account.OnShrink(func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.trim()
+	})
+	return q
+}
+
+func (q *sendQueue) close() {
+	q.audio.account.Close()
+	q.video.account.Close()
+}
+
 // push adds a frame and drops those that are too late. It does not block.
 func (q *sendQueue) push(f bridge.Frame) {
 	q.mu.Lock()
@@ -74,6 +98,15 @@ func (q *sendQueue) push(f bridge.Frame) {
 	} else if q.needKey = q.needKey && !f.Key; !q.needKey {
 		q.video.push(f)
 	}
+	q.trim()
+	select {
+	case q.ready <- struct{}{}:
+	default:
+	}
+}
+
+// trim drops the frames that are too late or too many. q.mu must be held.
+func (q *sendQueue) trim() {
 	for q.audio.isFull() || q.audio.age() > maxAudioLag || !q.connected && q.audio.age() > maxLag {
 		q.drop(&q.audio, 1)
 	}
@@ -83,10 +116,6 @@ func (q *sendQueue) push(f bridge.Frame) {
 			n, q.needKey = len(q.video.frames), true
 		}
 		q.drop(&q.video, n)
-	}
-	select {
-	case q.ready <- struct{}{}:
-	default:
 	}
 }
 

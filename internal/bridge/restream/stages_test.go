@@ -51,7 +51,7 @@ func TestInterleaver(t *testing.T) {
 
 func TestAACHasNoHoles(t *testing.T) {
 	var sent []bridge.Frame
-	a := newAACTrack(playout.NewAACEncoder(nil, "", "", nil), func(f bridge.Frame) { sent = append(sent, f) }, timelineStart, timelineStart)
+	a := newAACTrack(playout.NewAACEncoder(nil, "", nil, nil), func(f bridge.Frame) { sent = append(sent, f) }, timelineStart, timelineStart)
 	now, length := timelineStart, playout.AudioTime(playout.AACLength)
 	for _, phase := range []struct{ input, output, failing bool }{{}, {true, true, false}, {true, false, true}, {true, true, false}} {
 		next := now

@@ -179,7 +179,7 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 		if v.clip != nil {
 			interval = time.Second / time.Duration(len(v.clip))
 		}
-		source := frameio.NewSource(codec, func() { v.asked.Store(true) })
+		source := frameio.NewSource(codec, nil, func() { v.asked.Store(true) })
 		track := source.TrackConfig()
 		track.Kind, _, _ = strings.Cut(codec.MimeType, "/")
 		track.RID = v.rid

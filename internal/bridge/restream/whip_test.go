@@ -54,7 +54,7 @@ func TestPushToWHIPEndpoint(t *testing.T) {
 			t.Fatalf("got %+v, want audio and video", program)
 		}
 		for format, track := range map[*bridge.Format]*sfu.Track{audioFormat: program.Audio, videoFormat: program.Sources[0].Track} {
-			r, err := frameio.Tap(track)
+			r, err := frameio.Tap(track, nil)
 			s.must(err)
 			defer r.Close()
 			s.wg.Go(func() {

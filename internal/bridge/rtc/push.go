@@ -38,7 +38,7 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 		if !ok {
 			return nil, fmt.Errorf("WHIP cannot carry %s", format.Codec)
 		}
-		s := newSender(codec, &w.epoch, w.requestKeyframe)
+		s := newSender(codec, to.Account, &w.epoch, w.requestKeyframe)
 		w.senders[format.Codec], senders, codecs = s, append(senders, s), append(codecs, codec)
 	}
 	if len(codecs) == 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"golang.org/x/time/rate"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 )
 
@@ -35,8 +36,8 @@ type sender struct {
 	history history
 }
 
-func newSender(codec webrtc.RTPCodecCapability, epoch *atomic.Pointer[time.Time], onKeyframeRequest func()) *sender {
-	return &sender{codec: codec, source: frameio.NewSource(codec, onKeyframeRequest), epoch: epoch, base: rand.Uint32()} //nolint:gosec // it is sent in the clear
+func newSender(codec webrtc.RTPCodecCapability, account *memory.Account, epoch *atomic.Pointer[time.Time], onKeyframeRequest func()) *sender {
+	return &sender{codec: codec, source: frameio.NewSource(codec, account, onKeyframeRequest), epoch: epoch, base: rand.Uint32()} //nolint:gosec // it is sent in the clear
 }
 
 func (s *sender) timestamp(at time.Duration) uint32 {

@@ -122,11 +122,11 @@ func FuzzFLVReader(f *testing.F) {
 func FuzzIVFReader(f *testing.F) {
 	f.Add(videoIVF)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		checkPackets(t, NewIVFReader(bytes.NewReader(b)), NewSource(vp8Codec, nil))
+		checkPackets(t, NewIVFReader(bytes.NewReader(b)), NewSource(vp8Codec, nil, nil))
 	})
 }
 
-func h264Source() *Source { return NewSource(h264Codec, nil) }
+func h264Source() *Source { return NewSource(h264Codec, nil, nil) }
 
 // checkPackets checks that the packets of r are not empty and fit RTP packets.
 func checkPackets(t *testing.T, r packetReader, src *Source) {

@@ -45,7 +45,7 @@ func (m *MatroskaWriter) Write(ms int64, key bool, data []byte) error {
 		return fmt.Errorf("write Matroska: %w", err)
 	}
 	b := matroska.AppendStreamFrame(m.buf, uint64(ms), key, data)
-	m.buf = b[:0]
+	m.buf = Reuse(b)
 	if _, err := m.w.Write(b); err != nil {
 		return fmt.Errorf("write Matroska: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -18,9 +19,10 @@ const (
 // packetQueue is the sfu.Output of a Reader. The track calls it with its lock held, so
 // it does no other work.
 type packetQueue struct {
-	limit int
-	video bool
-	ready chan struct{} // signalled when a frame may be complete; capacity 1
+	limit   int
+	video   bool
+	ready   chan struct{} // signalled when a frame may be complete; capacity 1
+	account *memory.Account
 
 	mu      sync.Mutex       // guards the fields below
 	packets []*egress.Packet // nil marks a discontinuity
@@ -73,7 +75,7 @@ func weight(p *egress.Packet) int {
 // push adds a packet or a discontinuity. A full queue drops what it holds, because a
 // reader that is so far behind needs the newest packets. q.mu must be held.
 func (q *packetQueue) push(p *egress.Packet) {
-	if q.size+weight(p) > q.limit {
+	if q.size+weight(p) > q.limit || q.mustDrop() {
 		q.reset()
 	}
 	if q.head > len(q.packets)/2 { // reuse the space of the packets that were taken
@@ -83,6 +85,7 @@ func (q *packetQueue) push(p *egress.Packet) {
 	}
 	q.packets = append(q.packets, p)
 	q.size += weight(p)
+	q.account.SetRounded(q.size)
 	last := q.last
 	if q.last = p; q.video && isInsideFrame(p, last) {
 		return
@@ -90,6 +93,28 @@ func (q *packetQueue) push(p *egress.Packet) {
 	select {
 	case q.ready <- struct{}{}:
 	default:
+	}
+}
+
+// mustDrop reports whether the reader is further behind than the allowance lets it be. q.mu must be held.
+func (q *packetQueue) mustDrop() bool {
+	if int64(q.size) <= q.account.Allowance() || q.last == nil {
+		return false
+	}
+	for _, oldest := range q.packets[q.head:] {
+		if oldest != nil {
+			return q.account.MustDrop(q.size, q.last.Arrived.Sub(oldest.Arrived))
+		}
+	}
+	return false
+}
+
+// shrink obeys a lower allowance without waiting for the next packet.
+func (q *packetQueue) shrink() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.mustDrop() {
+		q.reset()
 	}
 }
 
@@ -104,6 +129,7 @@ func isInsideFrame(p, last *egress.Packet) bool {
 func (q *packetQueue) reset() {
 	clear(q.packets)
 	q.packets, q.head, q.size, q.last = append(q.packets[:0], nil), 0, weight(nil), nil
+	q.account.SetRounded(q.size)
 }
 
 // pop removes the oldest element. ok is false if the queue is empty.
@@ -116,5 +142,6 @@ func (q *packetQueue) pop() (p *egress.Packet, ok bool) {
 	p, q.packets[q.head] = q.packets[q.head], nil
 	q.head++
 	q.size -= weight(p)
+	q.account.SetRounded(q.size)
 	return p, true
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -51,10 +52,11 @@ type Reader struct {
 	closeOnce       sync.Once
 
 	asm        *frames.Assembler
-	flushing   bool      // asm is returning its last frames before a discontinuity
-	now        time.Time // the assembler's clock: arrival times while packets are queued
-	lastPacket time.Time // when asm was last given a packet
-	requested  time.Time // when a keyframe was last requested
+	incomplete *memory.Account // for the packets in asm
+	flushing   bool            // asm is returning its last frames before a discontinuity
+	now        time.Time       // the assembler's clock: arrival times while packets are queued
+	lastPacket time.Time       // when asm was last given a packet
+	requested  time.Time       // when a keyframe was last requested
 	gap        bool
 	track      *frames.Track // nil before the first frame
 	time       int64         // of the previous frame
@@ -63,12 +65,14 @@ type Reader struct {
 
 // Tap starts reading a track. It returns frames.ErrCodec for an unknown codec. The Reader
 // does not notice the end of the track: close it when the track leaves its room's offers.
-func Tap(t *sfu.Track) (*Reader, error) {
+func Tap(t *sfu.Track, account *memory.Account) (*Reader, error) {
 	offer := t.Offer()
 	r, err := newReader(offer.Kind, offer.Codec, t.RequestKeyframe)
 	if err != nil {
 		return nil, err
 	}
+	r.queue.account, r.incomplete = account.Part(memory.Queues), account.Part(memory.Queues)
+	r.queue.account.OnShrink(r.queue.shrink)
 	r.stop = t.Feed(&r.queue, 0)
 	return r, nil
 }
@@ -118,6 +122,7 @@ func (r *Reader) Read(ctx context.Context) (Frame, error) {
 
 // next returns a frame if one is ready.
 func (r *Reader) next() (Frame, bool) {
+	defer func() { r.incomplete.SetRounded(r.asm.Buffered()) }()
 	for drained := false; ; {
 		if u, ok := r.asm.Next(r.now); ok {
 			r.gap = r.gap || u.Missing != nil || u.Dropped > 0
@@ -187,6 +192,8 @@ func (r *Reader) Skip() {
 func (r *Reader) Close() {
 	r.closeOnce.Do(func() {
 		r.stop()
+		r.queue.account.Close()
+		r.incomplete.Close()
 		close(r.closed)
 	})
 }

@@ -255,7 +255,7 @@ func publish(t *testing.T, src *Source) (*sfu.Rooms, *sfu.Track, *Reader) {
 	if err = errors.Join(err, claim.Start()); err != nil {
 		t.Fatal(err)
 	}
-	r, err := Tap(track)
+	r, err := Tap(track, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,7 +265,7 @@ func publish(t *testing.T, src *Source) (*sfu.Rooms, *sfu.Track, *Reader) {
 
 func TestTapGetsNothingMuted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := NewSource(opusCodec, nil)
+		src := NewSource(opusCodec, nil, nil)
 		rooms, _, r := publish(t, src)
 		for n, muted := range []bool{false, true, false} {
 			_, err := rooms.Mute("room", "main", sfu.Muted{Audio: muted})

@@ -15,6 +15,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -23,8 +24,8 @@ const (
 	maxPayload = 1120
 	// maxHeader is the size of an RTP header with the orientation extension.
 	maxHeader = 20
-	// maxKept is the most memory in bytes that an empty queue keeps.
-	maxKept = 256 << 10
+	// minUnread is how many bytes may be unread whatever the allowance.
+	minUnread = 1 << 20
 	// payloadType is arbitrary, because the SFU rewrites it for each viewer.
 	payloadType = 96
 	// orientationID is the ID of the video orientation header extension.
@@ -43,6 +44,7 @@ type Source struct {
 	codec             webrtc.RTPCodecCapability
 	ssrc              uint32
 	onKeyframeRequest func()
+	account           *memory.Account
 
 	mu        sync.Mutex   // guards the fields below
 	ready     sync.Cond    // signalled when unread grows or closed is set
@@ -65,8 +67,9 @@ var _ sfu.Source = (*Source)(nil)
 
 // NewSource returns a Source. onKeyframeRequest, which may be nil and must not block, is
 // called for each PLI or FIR.
-func NewSource(codec webrtc.RTPCodecCapability, onKeyframeRequest func()) *Source {
+func NewSource(codec webrtc.RTPCodecCapability, account *memory.Account, onKeyframeRequest func()) *Source {
 	s := &Source{codec: codec, ssrc: rand.Uint32() | 1, onKeyframeRequest: onKeyframeRequest} //nolint:gosec // the SSRC is no secret
+	s.account = account.Part(memory.Queues)
 	s.ready.L, s.held = &s.mu, make([]byte, maxHeader, maxHeader+maxPayload)
 	s.payloader = payloader{mimeType: codec.MimeType, emit: s.add}
 	return s
@@ -104,7 +107,7 @@ func (s *Source) SetRotation(degrees int) {
 }
 
 // WriteFrame sends a frame, in the format of Frame.Data, and does not keep data. It
-// never blocks: if more than MaxFrameSize bytes are unread, it returns ErrFull.
+// never blocks: if more than MaxFrameSize bytes or the allowance are unread, it returns ErrFull.
 func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	if err := checkSize(int64(len(data))); err != nil {
 		return fmt.Errorf("packetize: %w", err)
@@ -114,7 +117,8 @@ func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	if s.closed {
 		return ErrClosed
 	}
-	s.timestamp, s.arrived, s.full = timestamp, time.Now(), s.unread.Len() > MaxFrameSize
+	limit := min(MaxFrameSize, max(s.account.Allowance(), minUnread))
+	s.timestamp, s.arrived, s.full = timestamp, time.Now(), int64(s.unread.Len()) > limit
 	if err := s.payloader.split(data); err != nil {
 		return fmt.Errorf("packetize: %w", err)
 	}
@@ -148,6 +152,7 @@ func (s *Source) flush(marker bool) {
 	}
 	s.unread.Write([]byte{byte(len(packet) >> 8), byte(len(packet))})
 	s.unread.Write(packet)
+	s.account.SetRounded(s.unread.Cap())
 	s.waiting = false
 	s.ready.Signal()
 }
@@ -162,6 +167,7 @@ func (s *Source) Read(b []byte) (int, error) {
 		}
 		if s.unread.Cap() > maxKept {
 			s.unread = bytes.Buffer{}
+			s.account.Set(0)
 		}
 		s.waiting = true
 		s.ready.Wait()
@@ -191,5 +197,6 @@ func (s *Source) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed, s.unread = true, bytes.Buffer{}
+	s.account.Close()
 	s.ready.Broadcast()
 }

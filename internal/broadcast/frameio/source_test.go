@@ -23,7 +23,7 @@ func TestSourceRoundTrip(t *testing.T) {
 		t.Run(c.codec.MimeType, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var requests atomic.Int32
-				src := NewSource(c.codec, func() { requests.Add(1) })
+				src := NewSource(c.codec, nil, func() { requests.Add(1) })
 				_, _, r := publish(t, src)
 				if synctest.Wait(); requests.Load() != 1 {
 					t.Errorf("got %d keyframe requests for a new tap, want 1", requests.Load())
@@ -46,11 +46,11 @@ func TestSourceRoundTrip(t *testing.T) {
 
 func TestSourceRefuses(t *testing.T) {
 	for name, err := range map[string]error{
-		"empty frame":     NewSource(vp8Codec, nil).WriteFrame(0, nil),
-		"oversized frame": NewSource(vp8Codec, nil).WriteFrame(0, make([]byte, MaxFrameSize+1)),
-		"oversized audio": NewSource(opusCodec, nil).WriteFrame(0, make([]byte, maxPayload+1)),
-		"truncated NAL":   NewSource(h264Codec, nil).WriteFrame(0, []byte{0, 0, 0, 9, 0x41}),
-		"other codec":     NewSource(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeG722}, nil).WriteFrame(0, []byte{1}),
+		"empty frame":     NewSource(vp8Codec, nil, nil).WriteFrame(0, nil),
+		"oversized frame": NewSource(vp8Codec, nil, nil).WriteFrame(0, make([]byte, MaxFrameSize+1)),
+		"oversized audio": NewSource(opusCodec, nil, nil).WriteFrame(0, make([]byte, maxPayload+1)),
+		"truncated NAL":   NewSource(h264Codec, nil, nil).WriteFrame(0, []byte{0, 0, 0, 9, 0x41}),
+		"other codec":     NewSource(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeG722}, nil, nil).WriteFrame(0, []byte{1}),
 	} {
 		if err == nil {
 			t.Errorf("%s: got no error", name)
@@ -59,7 +59,7 @@ func TestSourceRefuses(t *testing.T) {
 }
 
 func TestSourceDoesNotBlock(t *testing.T) {
-	src := NewSource(vp8Codec, nil)
+	src := NewSource(vp8Codec, nil, nil)
 	if err := src.WriteFrame(0, make([]byte, MaxFrameSize)); err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestSourceDoesNotBlock(t *testing.T) {
 // frames that follow it at once must not overtake it.
 func TestBypassKeepsTheOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := NewSource(h264Codec, nil)
+		src := NewSource(h264Codec, nil, nil)
 		_, track, r := publish(t, src)
 		src.Bypass(track)
 		frame := func(n int) []byte { // around the size that fills two fragments
@@ -100,7 +100,7 @@ func TestBypassKeepsTheOrder(t *testing.T) {
 
 func TestSourceDoesNotAllocatePerPacket(t *testing.T) {
 	const packets = 50
-	src, buffer := NewSource(h264Codec, nil), make([]byte, 1500)
+	src, buffer := NewSource(h264Codec, nil, nil), make([]byte, 1500)
 	frame := prefixed(bytes.Repeat([]byte{0x41}, packets*(maxPayload-2)))
 	if n := testing.AllocsPerRun(100, func() {
 		_ = src.WriteFrame(0, frame)

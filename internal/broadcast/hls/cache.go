@@ -2,28 +2,49 @@ package hls
 
 import (
 	"container/list"
+	"context"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
-// entryOverhead is what the cache counts for an entry besides its body, in bytes.
-const entryOverhead = 512
+const (
+	// entryOverhead is what the cache counts for an entry besides its body, in bytes.
+	entryOverhead = 512
+	// minCached is how long an entry stays whatever the allowance. Players at the live edge ask
+	// for a part at about the same time, and would otherwise each get a copy.
+	minCached = time.Second
+)
 
 // cache holds responses within a limit in bytes. It evicts the oldest first, which for a
-// live stream are also the least wanted, so a hit changes nothing.
+// live stream are also the least wanted, so a hit changes nothing. It charges each response to its
+// room for as long as that is stored or being transferred.
 type cache struct {
-	limit int64
+	limit  int64
+	ledger *memory.Ledger
 
 	mu      sync.RWMutex // guards the fields below
 	entries map[Request]*list.Element
 	order   list.List // of *entry, oldest first
 	size    int64
+	rooms   map[string]*roomFiles
+}
+
+// roomFiles is the account of a room's responses. It is open while there are any.
+type roomFiles struct {
+	room    string
+	account *memory.Account
+	count   int
+	ended   context.Context //nolint:containedctx // done when the ledger has ended the account
+	end     context.CancelFunc
 }
 
 type entry struct {
-	request  Request
-	response *Response
-	expires  time.Time
+	request         Request
+	response        *Response
+	stored, expires time.Time
 }
 
 // size includes a playlist's compressed copy, which may be made later.
@@ -35,8 +56,8 @@ func (e *entry) size() int64 {
 	return size + entryOverhead
 }
 
-func newCache(limit int64) *cache {
-	return &cache{limit: limit, entries: map[Request]*list.Element{}}
+func newCache(limit int64, ledger *memory.Ledger) *cache {
+	return &cache{limit: limit, ledger: ledger, entries: map[Request]*list.Element{}, rooms: map[string]*roomFiles{}}
 }
 
 // get returns an unexpired response, or nil.
@@ -53,7 +74,8 @@ func (c *cache) get(r Request) *Response {
 
 // put stores a response for the lifetime of its request, unless it exceeds the whole limit.
 func (c *cache) put(r Request, response *Response) {
-	e := &entry{r, response, time.Now().Add(r.lifetime())}
+	now := time.Now()
+	e := &entry{r, response, now, now.Add(r.lifetime())}
 	if e.size() > c.limit {
 		return
 	}
@@ -67,6 +89,91 @@ func (c *cache) put(r Request, response *Response) {
 	}
 	c.entries[r] = c.order.PushBack(e)
 	c.size += e.size()
+	c.hold(r.room, response)
+	c.trim(response.charged)
+}
+
+// pin charges a response to a room until release is called. ended is done if its transfer has to stop.
+func (c *cache) pin(room string, response *Response) (ended context.Context, release func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hold(room, response)
+	return response.charged.ended, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.release(response)
+	}
+}
+
+// hold adds a holder of a response, and charges it for the first. c.mu is held.
+func (c *cache) hold(room string, response *Response) {
+	response.holders++
+	if response.holders > 1 {
+		return
+	}
+	files := c.rooms[room]
+	if files == nil {
+		files = c.openRoom(strings.Clone(room))
+	}
+	files.count++
+	files.account.Add(int64(len(response.Body)) + entryOverhead)
+	response.charged = files
+}
+
+// release undoes hold. c.mu is held.
+func (c *cache) release(response *Response) {
+	response.holders--
+	if response.holders > 0 {
+		return
+	}
+	files := response.charged
+	response.charged = nil
+	files.account.Add(-int64(len(response.Body)) - entryOverhead)
+	files.count--
+	if files.count == 0 {
+		files.account.Close()
+		c.closeRoom(files)
+	}
+}
+
+// openRoom adds the account of a room. c.mu is held.
+func (c *cache) openRoom(room string) *roomFiles {
+	files := &roomFiles{room: room, account: c.ledger.OpenRoom(room, memory.HLS)}
+	files.ended, files.end = context.WithCancel(context.Background()) //nolint:forbidigo // it outlives the request that opens it
+	files.account.OnShrink(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.trim(files)
+	})
+	files.account.OnEnd(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.closeRoom(files)
+		c.removeIf(func(e *entry) bool { return e.response.charged == files })
+	})
+	c.rooms[room] = files
+	return files
+}
+
+// closeRoom stops the transfers of an account, and gives later responses a new one. c.mu is held.
+func (c *cache) closeRoom(files *roomFiles) {
+	files.end()
+	if c.rooms[files.room] == files {
+		delete(c.rooms, files.room)
+	}
+}
+
+// trim removes a room's oldest entries beyond its allowance. It keeps those that are being sent,
+// whose memory it would not free. c.mu is held.
+func (c *cache) trim(files *roomFiles) {
+	exceeds := func() bool { return files.account.Size() > files.account.Allowance() }
+	if !exceeds() {
+		return
+	}
+	now := time.Now()
+	c.removeIf(func(e *entry) bool {
+		return e.response.charged == files && e.response.holders == 1 && now.Sub(e.stored) >= minCached && exceeds()
+	})
 }
 
 // expire removes the expired entries.
@@ -74,9 +181,14 @@ func (c *cache) expire() {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.removeIf(func(e *entry) bool { return !now.Before(e.expires) })
+}
+
+// removeIf deletes the entries that match, the oldest first. c.mu is held.
+func (c *cache) removeIf(matches func(*entry) bool) {
 	for element := c.order.Front(); element != nil; {
 		next := element.Next()
-		if !now.Before(entryOf(element).expires) {
+		if matches(entryOf(element)) {
 			c.remove(element)
 		}
 		element = next
@@ -89,6 +201,7 @@ func (c *cache) remove(element *list.Element) {
 	c.order.Remove(element)
 	delete(c.entries, e.request)
 	c.size -= e.size()
+	c.release(e.response)
 }
 
 func (c *cache) bytes() int64 {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 func segment(n int) Request {
@@ -14,7 +16,7 @@ func segment(n int) Request {
 
 func TestCacheStaysWithinItsLimit(t *testing.T) {
 	const limit = 64 << 10
-	c, random := newCache(limit), rand.New(rand.NewPCG(1, 2))
+	c, random := newCache(limit, nil), rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
 		r, response := segment(random.IntN(50)), &Response{Body: make([]byte, random.IntN(limit/4))}
 		c.put(r, response)
@@ -36,7 +38,7 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 }
 
 func TestCacheEvictsTheOldest(t *testing.T) {
-	c := newCache(3 * entryOverhead)
+	c := newCache(3*entryOverhead, nil)
 	for n := range 4 {
 		c.put(segment(n), &Response{})
 	}
@@ -54,7 +56,7 @@ func TestCacheExpires(t *testing.T) {
 			{file: "v0.m3u8", msn: 7, part: 1}:   time.Second,
 			{file: "v0.m3u8", msn: -1, part: -1}: 100 * time.Millisecond,
 		} {
-			c := newCache(1 << 20)
+			c := newCache(1<<20, nil)
 			c.put(r, &Response{})
 			time.Sleep(lifetime - 1)
 			if c.expire(); c.get(r) == nil {
@@ -68,5 +70,39 @@ func TestCacheExpires(t *testing.T) {
 				t.Errorf("%+v: %d bytes are left, want 0", r, c.bytes())
 			}
 		}
+	})
+}
+
+func TestCacheGivesWayByRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 1 << 20
+		ledger := testledger.Start(t, 1<<30)
+		c, other, sent := newCache(64<<20, ledger), segment(0), &Response{Body: make([]byte, size)}
+		other.room = "other"
+		c.put(other, &Response{Body: make([]byte, size)})
+		c.put(segment(0), sent)
+		c.put(segment(1), &Response{Body: make([]byte, size)})
+		ended, release := c.pin("demo", sent)
+		want := func(when string, files int64) {
+			t.Helper()
+			if got := ledger.Usage(0).Bytes["hls"]; got != files*(size+entryOverhead) || c.get(other) == nil {
+				t.Errorf("%s: got %d bytes, want %d files including the other room's", when, got, files)
+			}
+		}
+		want("with enough memory", 3)
+
+		testledger.MakeShort(t, ledger, "demo")
+		time.Sleep(2 * minCached)
+		if want("when memory is short", 2); c.get(segment(0)) != sent || ended.Err() != nil {
+			t.Error("a response that is being sent was dropped")
+		}
+
+		testledger.Fill(t, ledger, "demo")
+		synctest.Wait()
+		if want("until the transfer has stopped", 2); c.get(segment(0)) != nil || ended.Err() == nil {
+			t.Error("the room keeps its files when memory is used up")
+		}
+		release()
+		want("afterwards", 1)
 	})
 }

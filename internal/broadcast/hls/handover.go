@@ -3,12 +3,14 @@ package hls
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 )
@@ -21,6 +23,9 @@ const (
 
 	handoverTimeout = 5 * time.Second // for the new owner to fetch the state
 	handoverAtStop  = time.Second     // how long a stopping node waits for that
+
+	// handoverCopies is how often a state is in memory while it is transferred: gob buffers all of it.
+	handoverCopies = 2
 )
 
 // takeOver continues the previous owner's stream, once for each change of owner. It returns
@@ -58,6 +63,11 @@ func (o *origin) takeOver(ctx context.Context, st *stream) error {
 // fetchHandover returns nil and no error if the node has no packager for the room
 // and its audience.
 func (o *origin) fetchHandover(ctx context.Context, node string, st *stream, epoch uint64) (*packager.Handover, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	account := o.cfg.Memory.OpenRoom(st.room, memory.HLS)
+	defer account.Close()
+	account.OnEnd(func() { cancel(memory.ErrShort) })
 	resp, err := o.cfg.RPC.Get(ctx, node, pathHandover, url.Values{
 		"room": {st.room}, "epoch": {strconv.FormatUint(epoch, 10)}, "public": {strconv.FormatBool(st.audience.public)},
 	})
@@ -68,7 +78,15 @@ func (o *origin) fetchHandover(ctx context.Context, node string, st *stream, epo
 	if resp.ContentLength == 0 {
 		return nil, nil
 	}
-	return packager.DecodeHandover(resp.Body)
+	return packager.DecodeHandover(io.TeeReader(resp.Body, handoverMeter{account}))
+}
+
+// handoverMeter charges the bytes of a state as they arrive.
+type handoverMeter struct{ account *memory.Account }
+
+func (m handoverMeter) Write(b []byte) (int, error) {
+	m.account.Add(handoverCopies * int64(len(b)))
+	return len(b), m.account.Check()
 }
 
 // serveHandover answers fetchHandover.
@@ -91,9 +109,22 @@ func (o *origin) serveHandover(w http.ResponseWriter, r *http.Request) error {
 	defer o.release(st, epoch)                                                                            // after the write, for which a stopping node waits
 	sameAudience := !query.Has("public") || query.Get("public") == strconv.FormatBool(st.audience.public) // an older node does not say
 	if state := o.freeze(st, epoch); state != nil && sameAudience && o.isWanted(st) {
-		_ = state.Encode(w) // the other node reports a failure
-		_ = http.NewResponseController(w).Flush()
+		return o.sendHandover(w, st.room, state)
 	}
+	return nil
+}
+
+// sendHandover writes a state, unless its room has to give way. The write ends by handoverTimeout,
+// when the other node gives up.
+func (o *origin) sendHandover(w http.ResponseWriter, room string, state *packager.Handover) error {
+	account := o.cfg.Memory.OpenRoom(room, memory.HLS)
+	defer account.Close()
+	account.Set(handoverCopies * state.Size())
+	if err := account.Check(); err != nil {
+		return fmt.Errorf("hls: hand over: %w", err)
+	}
+	_ = state.Encode(w) // the other node reports a failure
+	_ = http.NewResponseController(w).Flush()
 	return nil
 }
 

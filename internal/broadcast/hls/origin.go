@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/workset"
 	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
@@ -24,9 +25,10 @@ import (
 const idleTimeout = time.Minute
 
 var (
-	errStalled      = problem.New("hls-stalled")
-	errTooManyRooms = problem.Newf("overloaded", "The room's node packages as many rooms as --hls-max-rooms allows.")
-	errTooFarAhead  = problem.Newf("query-malformed", "_HLS_msn and _HLS_part are too far ahead of the playlist.")
+	errStalled       = problem.New("hls-stalled")
+	errTooManyRooms  = problem.Newf("overloaded", "The room's node packages as many rooms as --hls-max-rooms allows.")
+	errShortOfMemory = problem.Newf("overloaded", "The room's node is short of memory, and the room or its publisher holds the most.")
+	errTooFarAhead   = problem.Newf("query-malformed", "_HLS_msn and _HLS_part are too far ahead of the playlist.")
 )
 
 // origin runs the packagers of the rooms that this node owns.
@@ -121,6 +123,8 @@ func (o *origin) explain(err error, r Request) error {
 		return errStalled
 	case errors.Is(err, packager.ErrTooManyWaiters):
 		return errTooManyWaiters
+	case errors.Is(err, memory.ErrShort):
+		return errShortOfMemory
 	default: // not live, or the packager was stopped
 		return r.ended()
 	}
@@ -227,7 +231,7 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 		o.cfg.Rooms.DropKeyframes(st.room)
 	}
 	p, err := packager.Start(packager.Config{
-		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, Silence: &o.silence, Log: o.cfg.Log,
+		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, Silence: &o.silence, Memory: o.cfg.Memory, Log: o.cfg.Log,
 		Hold: func(publication string, w transcode.Want) func() {
 			return o.cfg.Transcoder.Hold(st.room, publication, w)
 		},
@@ -238,6 +242,9 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 		o.packagers.Add(-1)
 		if errors.Is(err, packager.ErrNotLive) || errors.Is(err, sfu.ErrRoomNotFound) {
 			return errNotLive
+		}
+		if errors.Is(err, memory.ErrShort) {
+			return errShortOfMemory
 		}
 		return fmt.Errorf("hls: start the packager: %w", err)
 	}

@@ -164,6 +164,10 @@ type Response struct {
 
 	compress   sync.Once
 	compressed []byte
+
+	// cache.mu guards the fields below.
+	holders int        // its entry and its transfers
+	charged *roomFiles // nil without holders
 }
 
 // gzipWriters holds *gzip.Writer, each of which has about a megabyte of tables.

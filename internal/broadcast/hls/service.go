@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/inflight"
@@ -33,6 +35,9 @@ const (
 
 const (
 	sweepInterval = time.Second
+
+	// smallBody is the size in bytes up to which the estimate for an HTTP request covers its response.
+	smallBody = 32 << 10
 
 	// A request is repeated while nodes disagree about the room's owner.
 	moveTimeout   = 3 * time.Second
@@ -60,6 +65,7 @@ type Config struct {
 	// Demand, if set, starts the on-demand sources of a publication. It gives their room an owner.
 	Demand   func(ctx context.Context, room, publication string)
 	InFlight *inflight.Budget // counts the requests of other nodes
+	Memory   *memory.Ledger
 
 	CacheSize int64 // bytes; 0 selects the default
 	MaxRooms  int   // packagers at a time; 0 selects the default
@@ -96,7 +102,7 @@ func New(cfg Config) *Service {
 		cfg.Demand = func(context.Context, string, string) {}
 	}
 	s := &Service{
-		node: cfg.Node, rpc: cfg.RPC, origin: newOrigin(cfg), cache: newCache(cfg.CacheSize), flights: newFlights(),
+		node: cfg.Node, rpc: cfg.RPC, origin: newOrigin(cfg), cache: newCache(cfg.CacheSize, cfg.Memory), flights: newFlights(),
 		rooms: &roomCache{load: cfg.Node.Registry.Room, rooms: map[string]cluster.Room{}},
 		syncs: rate.NewLimiter(syncsPerSecond, syncsPerSecond), inFlight: cfg.InFlight,
 	}
@@ -146,6 +152,27 @@ func (s *Service) Cached(r Request) *Response {
 // requested part exists.
 func (s *Service) Get(ctx context.Context, r Request) (*Response, error) {
 	return s.get(ctx, r, fromRegion)
+}
+
+// Sending keeps a response charged to its room while it is written to w, because a slow client can hold
+// it for longer than the cache does. The write fails if the room has to free its memory. The caller
+// calls done after the last write.
+func (s *Service) Sending(w http.ResponseWriter, room string, response *Response) (done func()) {
+	if len(response.Body) <= smallBody {
+		return func() {}
+	}
+	ended, release := s.cache.pin(room, response)
+	aborted := make(chan struct{})
+	stop := context.AfterFunc(ended, func() {
+		defer close(aborted)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // fails only if w has no deadlines
+	})
+	return func() {
+		if !stop() {
+			<-aborted // w must not be used after its handler has returned
+		}
+		release()
+	}
 }
 
 // get is Get from a source that is no further from the packager than the given one.

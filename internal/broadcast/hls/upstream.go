@@ -94,6 +94,8 @@ func peerQuery(r Request, furthest source) url.Values {
 
 // fetchFrom asks another node.
 func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthest source) (*Response, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	resp, err := s.rpc.Get(ctx, peer, pathFetch, peerQuery(r, furthest))
 	if err != nil {
 		return nil, err
@@ -103,7 +105,14 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 		return nil, fmt.Errorf("%w: %s sent a length of %d", noderpc.ErrUnreachable, peer, resp.ContentLength)
 	}
 	body := make([]byte, resp.ContentLength)
+	response := &Response{Body: body, Generation: resp.Header.Get(headerGeneration)}
+	ended, release := s.cache.pin(r.room, response)
+	defer release()
+	defer context.AfterFunc(ended, cancel)()
 	if _, err := io.ReadFull(resp.Body, body); err != nil {
+		if ended.Err() != nil {
+			return nil, errShortOfMemory
+		}
 		return nil, fmt.Errorf("%w: %w", noderpc.ErrUnreachable, err)
 	}
 	if name := resp.Header.Get(headerProblem); name != "" {
@@ -113,7 +122,7 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 		return nil, &problem.Error{Type: name, Detail: string(body)}
 	}
 	s.fetchedBytes.Add(uint64(len(body)))
-	return &Response{Body: body, Generation: resp.Header.Get(headerGeneration)}, nil
+	return response, nil
 }
 
 // serveFetch answers fetchFrom. It passes on the problems that are meant for the client.
@@ -129,6 +138,7 @@ func (s *Service) serveFetch(w http.ResponseWriter, r *http.Request) error {
 	case err == nil:
 		w.Header().Set(headerGeneration, response.Generation)
 		body = response.Body
+		defer s.Sending(w, r.URL.Query().Get("room"), response)()
 	case ok && !errors.Is(err, errStopping) && !errors.Is(err, errTooManyWaiters):
 		w.Header().Set(headerProblem, refusal.Type)
 		body = []byte(refusal.Detail)

@@ -54,7 +54,7 @@ type tap struct {
 
 // open starts reading the track, and waits for its first frame.
 func (d decoder) open(ctx context.Context) (*tap, error) {
-	r, err := frameio.Tap(d.track)
+	r, err := frameio.Tap(d.track, d.source.account)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", encoder.ErrNoDecoder, err)
 	}
@@ -107,7 +107,7 @@ func (d decoder) captureTime(f frameio.Frame, rate uint32) time.Duration {
 // decodeCommand returns a decoder's command. Raw media has no timestamps, so the filter graph
 // yields each frame twice: [list] for a line of text with its time, and [raw] for its data.
 func (d decoder) decodeCommand(input []string, graph, list, raw string) ffmpeg.Command {
-	return ffmpeg.Command{Name: "mix decoder", Room: d.room, Outputs: 2, Args: slices.Concat(
+	return ffmpeg.Command{Name: "mix decoder", Account: d.source.account, Outputs: 2, Args: slices.Concat(
 		input, []string{"-filter_complex", graph},
 		strings.Fields("-map [list] "+list+" -flush_packets 1 -f framecrc"), []string{ffmpeg.OutputURL(1)},
 		strings.Fields("-map [raw] "+raw), []string{ffmpeg.OutputURL(0)},

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -34,12 +35,14 @@ func (r *stampRing) of(frame int64) *atomic.Uint32 { return &r[uint64(frame)%uin
 func (m *mixer) encodeVideo(ctx context.Context, s size, args []string, out *frameio.Source, running func()) error {
 	input := fmt.Sprintf("-probesize 32 -analyzeduration 0 -threads 1 -f rawvideo -pixel_format yuv420p -video_size %dx%d -framerate %d -i", s.w, s.h, frameRate)
 	cmd := ffmpeg.Command{
-		Name: "mix encoder", Room: m.room, Outputs: 1,
+		Name: "mix encoder", Account: m.account, Outputs: 1,
 		Args: slices.Concat(ffmpeg.PixelLimit(s.area()), strings.Fields(input), []string{ffmpeg.InputURL(0)}, args, []string{ffmpeg.OutputURL(0)}),
 	}
 	var stamps stampRing
 	write := func(ctx context.Context, c *child) error {
-		canvas := newPicture(s)
+		canvas, account := newPicture(s), m.account.Part(memory.Queues)
+		defer account.Close()
+		account.Set(int64(len(canvas.data)))
 		var written, previous int64
 		return m.clock.pace(ctx, frameRate, videoSlack, func(n int64) error {
 			if written > frameRate { // by then ffmpeg has started
@@ -78,7 +81,7 @@ func (s *scene) compose(canvas *picture, n int64) {
 // encodeAudio adds up and encodes audio until ffmpeg fails or ctx is done.
 func (m *mixer) encodeAudio(ctx context.Context, out *frameio.Source, running func()) error {
 	output := fmt.Sprintf("-map 0:a -c:a %s -b:a %d -vbr off -frame_duration %d -compression_level 5 -flush_packets 1 -f data", audioEncoder, audioBitrate, 1000/blockRate)
-	cmd := ffmpeg.Command{Name: "mix encoder", Room: m.room, Outputs: 1, Args: slices.Concat(audioInput(), strings.Fields(output), []string{ffmpeg.OutputURL(0)})}
+	cmd := ffmpeg.Command{Name: "mix encoder", Account: m.account, Outputs: 1, Args: slices.Concat(audioInput(), strings.Fields(output), []string{ffmpeg.OutputURL(0)})}
 	var stamps stampRing
 	write := func(ctx context.Context, c *child) error {
 		// ffmpeg would read raw PCM in pieces of up to 85 ms.

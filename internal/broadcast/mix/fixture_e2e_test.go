@@ -341,7 +341,7 @@ func (s *studio) watch() *viewer {
 // decode calls got, with v.mu held, for each decoded frame of a track.
 func (v *viewer) decode(track *sfu.Track, output string, frameSize int, got func([]byte, time.Duration)) {
 	v.t.Helper()
-	r, err := frameio.Tap(track)
+	r, err := frameio.Tap(track, nil)
 	if err != nil {
 		v.t.Fatal(err)
 	}

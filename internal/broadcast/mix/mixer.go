@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -33,6 +34,8 @@ type mixer struct {
 	woken   chan struct{} // capacity 1
 	scene   atomic.Pointer[scene]
 	status  atomic.Pointer[Status]
+
+	account *memory.Account // of the output; run replaces it only while there is no task
 
 	// Only run uses these.
 	output  *output // nil if it could not be opened
@@ -169,6 +172,7 @@ func (m *mixer) dropSources(keep []sfu.Offer) {
 		if !slices.ContainsFunc(keep, func(o sfu.Offer) bool { return o.Publication == name }) {
 			s.setAudio(nil, nil)
 			s.setVideo(nil, nil)
+			s.account.Close()
 			delete(m.sources, name)
 		}
 	}
@@ -181,7 +185,7 @@ func (m *mixer) updateSources(ctx context.Context, settings *cluster.Mix, live [
 	for _, o := range live {
 		s := m.sources[o.Publication]
 		if s == nil {
-			s = &source{}
+			s = &source{account: m.account.Part(memory.Queues)}
 			m.sources[o.Publication] = s
 		}
 		if _, video := m.selectTracks(o, 0); video != nil && s.deservesTile() {

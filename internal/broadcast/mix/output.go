@@ -14,6 +14,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -48,9 +49,9 @@ type outputTrack struct {
 	encoder *task
 }
 
-func newOutputTrack(name string) outputTrack {
+func newOutputTrack(name string, account *memory.Account) outputTrack {
 	codec, _ := frameio.Capability(name)
-	return outputTrack{packets: frameio.NewSource(codec, nil), rate: int64(codec.ClockRate)}
+	return outputTrack{packets: frameio.NewSource(codec, account, nil), rate: int64(codec.ClockRate)}
 }
 
 // openOutput publishes a mix and starts its encoders.
@@ -64,7 +65,7 @@ func openOutput(ctx context.Context, m *mixer, settings *cluster.Mix) (*output, 
 	}
 	o := &output{
 		mixer: m, name: settings.Name, release: func() {},
-		audio: newOutputTrack(frames.Opus), video: newOutputTrack(frames.H264),
+		audio: newOutputTrack(frames.Opus, m.account), video: newOutputTrack(frames.H264, m.account),
 	}
 	encode, err := o.prepareVideo(ctx, settings.Height)
 	if err == nil {

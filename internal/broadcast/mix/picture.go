@@ -115,6 +115,28 @@ func (q *pictureQueue) advance(at time.Duration) {
 	}
 }
 
+// bytes returns the size of all pictures.
+func (q *pictureQueue) bytes() (size int) {
+	for _, pictures := range [][]*picture{{q.shown}, q.waiting, q.spare} {
+		for _, p := range pictures {
+			if p != nil {
+				size += len(p.data)
+			}
+		}
+	}
+	return size
+}
+
+// shrink drops the newest pictures beyond a limit in bytes, which lowers the source's frame rate.
+// It keeps one for the decoder to reuse.
+func (q *pictureQueue) shrink(limit int64) {
+	const minWaiting = 2
+	for n := len(q.waiting); n > minWaiting && int64(q.bytes()) > limit; n-- {
+		q.spare = []*picture{q.waiting[n-1]}
+		q.waiting = slices.Delete(q.waiting, n-1, n)
+	}
+}
+
 func (q *pictureQueue) recycle(p *picture) {
 	const maxSpare = 4
 	if p != nil && len(q.spare) < maxSpare {

@@ -3,7 +3,11 @@ package mix
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 func TestDrawTurnsAndScales(t *testing.T) {
@@ -82,4 +86,29 @@ func TestSourceHoldsFewPictures(t *testing.T) {
 	if s.pictures.advance(time.Hour); s.pictures.shown.captured != latest {
 		t.Errorf("got the picture of %v after a replay, want that of %v", s.pictures.shown.captured, latest)
 	}
+}
+
+func TestPicturesAreChargedAndGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 1<<30)
+		s := source{account: ledger.OpenRoom("demo", memory.Queues)}
+		p := newPicture(size{640, 360})
+		each, now := int64(len(p.data)), time.Duration(0)
+		decode := func() { // two seconds of pictures that are decoded long before they are due
+			for range 2 * frameRate {
+				now += frameInterval
+				s.delay, p.captured = playoutDelay{}, now+time.Second
+				p = s.putPicture(p, now)
+			}
+		}
+		if decode(); s.account.Size() < frameRate*each {
+			t.Errorf("got %d bytes charged, want at least a second of pictures", s.account.Size())
+		}
+		testledger.MakeShort(t, ledger, "demo")
+		time.Sleep(time.Second)
+		before := s.pictures.shown.captured
+		if decode(); s.account.Size() > 7*each || s.pictures.shown.captured == before {
+			t.Errorf("got %d bytes and the picture of %v, want a few pictures that still change", s.account.Size(), s.pictures.shown.captured)
+		}
+	})
 }

@@ -4,12 +4,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
 // source holds the decoded media of one publication until it is due.
 type source struct {
-	audio, video decoding // only the mixer's goroutine uses these
+	audio, video decoding        // only the mixer's goroutine uses these
+	account      *memory.Account // for the pictures and samples
 
 	mu       sync.Mutex // guards the fields below
 	cell     size       // the space that the layout gives the video
@@ -65,6 +67,7 @@ func (s *source) clearVideo() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pictures, s.delay.tracks[videoKind] = pictureQueue{}, lateness{}
+	s.account.Set(ringSamples * sampleSize)
 }
 
 // deservesTile reports whether the source has a picture or may soon have one. A source whose
@@ -94,7 +97,10 @@ func (s *source) putPicture(p *picture, now time.Duration) *picture {
 	p.due = s.delay.schedule(videoKind, p.captured, now)
 	s.pictures.put(p)
 	s.pictures.advance(now - frameInterval) // in case no encoder is taking pictures
-	return s.pictures.blank(p.size)
+	s.pictures.shrink(s.account.Allowance())
+	next := s.pictures.blank(p.size)
+	s.account.SetRounded(s.pictures.bytes() + len(next.data) + ringSamples*sampleSize)
+	return next
 }
 
 // draw draws the picture that is due at a time into a cell of the canvas.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -46,19 +47,19 @@ type aacInput struct {
 
 // AACEncoder converts a stream without holes to AAC, and restarts ffmpeg when it fails.
 type AACEncoder struct {
-	tool *ffmpeg.Tool
-	name string // of the child process
-	room string // is charged for the memory
-	log  *slog.Logger
-	in   chan aacInput
-	out  chan AudioFrame
+	tool    *ffmpeg.Tool
+	name    string          // of the child process
+	account *memory.Account // is charged for the process
+	log     *slog.Logger
+	in      chan aacInput
+	out     chan AudioFrame
 
 	origin time.Duration // ffmpeg's time of a process's first input
 }
 
 // NewAACEncoder returns an encoder of stereo AAC-LC at AudioRate. name says in logs what it is for.
-func NewAACEncoder(tool *ffmpeg.Tool, name, room string, log *slog.Logger) *AACEncoder {
-	return &AACEncoder{tool: tool, name: name, room: room, log: log, in: make(chan aacInput, aacQueue), out: make(chan AudioFrame, aacQueue), origin: aacOrigin}
+func NewAACEncoder(tool *ffmpeg.Tool, name string, account *memory.Account, log *slog.Logger) *AACEncoder {
+	return &AACEncoder{tool: tool, name: name, account: account, log: log, in: make(chan aacInput, aacQueue), out: make(chan AudioFrame, aacQueue), origin: aacOrigin}
 }
 
 // Write queues a frame, or drops it if ffmpeg is not reading.
@@ -107,7 +108,7 @@ func (e *AACEncoder) encode(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), ffmpeg.OutputURL(0)))
-	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: e.name, Room: e.room, Args: args, Inputs: 1, Outputs: 1})
+	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Inputs: 1, Outputs: 1})
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func TestE2EAACAcrossFLVWrap(t *testing.T) {
 	t.Parallel()
 	const timelineStart = 100 * time.Second
 	for _, path := range []string{recordingtest.Program(t), "/usr/bin/ffmpeg"}[:testwait.Size(1, 2)] {
-		e := NewAACEncoder(ffmpeg.New(path, slog.New(slog.DiscardHandler)), "test", "show", slog.New(slog.DiscardHandler))
+		e := NewAACEncoder(ffmpeg.New(path, slog.New(slog.DiscardHandler)), "test", nil, slog.New(slog.DiscardHandler))
 		e.origin = (1<<31 - 1000) * time.Millisecond
 		var wg sync.WaitGroup
 		t.Cleanup(wg.Wait)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -32,6 +33,8 @@ type clip struct {
 	frames []frameio.Frame
 	bytes  int
 	cut    bool // later frames were left out
+
+	account *memory.Account
 }
 
 func (c *clip) last() frameio.Frame { return c.frames[len(c.frames)-1] }
@@ -48,6 +51,9 @@ func (c *clip) add(f frameio.Frame) {
 		c.cut = true
 	default:
 		c.frames, c.bytes = append(c.frames, f), c.bytes+len(f.Data)
+	}
+	if len(c.frames) > 0 {
+		c.account.SetRounded(len(c.frames[0].Data) + c.bytes)
 	}
 }
 
@@ -69,13 +75,13 @@ func (c *clip) read(ctx context.Context, r *frameio.Reader, wait time.Duration) 
 
 // capture returns a clip from the track's keyframe cache. Every viewer pays for an extra
 // keyframe, so it asks for one only if the cache is empty or yields an old picture.
-func capture(ctx context.Context, t *sfu.Track) (*clip, error) {
-	r, err := frameio.Tap(t)
+func capture(ctx context.Context, t *sfu.Track, account *memory.Account) (*clip, error) {
+	r, err := frameio.Tap(t, account)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	var c clip
+	c := clip{account: account}
 	if c.read(ctx, r, firstWait); len(c.frames) == 0 {
 		return nil, errNoKeyframe
 	}

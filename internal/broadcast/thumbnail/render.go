@@ -28,7 +28,7 @@ func filter(c *clip) string {
 }
 
 // render decodes a clip and returns its last picture as a JPEG.
-func (s *Service) render(ctx context.Context, room string, c *clip) ([]byte, error) {
+func (s *Service) render(ctx context.Context, c *clip) ([]byte, error) {
 	input, err := s.decoder.InputArgs(ctx, c.track, ffmpeg.InputURL(0))
 	if err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (s *Service) render(ctx context.Context, room string, c *clip) ([]byte, err
 	args := slices.Concat([]string{"-nostdin", "-v", "error", "-filter_threads", "1"}, input, []string{
 		"-vf", filter(c), "-fps_mode", "passthrough", "-frames:v", "1", "-threads", "1", "-pix_fmt", "yuvj420p", "-q:v", "5", "-f", "mjpeg", ffmpeg.OutputURL(0),
 	})
-	p, err := s.ffmpeg.Start(ctx, ffmpeg.Command{Name: "thumbnail", Room: room, Args: args, Inputs: 1, Outputs: 1})
+	p, err := s.ffmpeg.Start(ctx, ffmpeg.Command{Name: "thumbnail", Account: c.account, Args: args, Inputs: 1, Outputs: 1})
 	if err != nil {
 		return nil, err
 	}

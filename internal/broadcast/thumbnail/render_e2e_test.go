@@ -44,7 +44,7 @@ func TestE2EThumbnailShowsTheLatestFrame(t *testing.T) {
 	for _, path := range []string{"/usr/bin/ffmpeg", recordingtest.Program(t)}[:testwait.Size(1, 2)] {
 		s := newService(t, path, 0)
 		p := publish(t, s, "main", webrtc.MimeTypeH264)
-		arrived, err := frameio.Tap(p.track)
+		arrived, err := frameio.Tap(p.track, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -43,6 +44,7 @@ type Service struct {
 	rooms     *sfu.Rooms
 	ffmpeg    *ffmpeg.Tool
 	decoder   *encoder.Local
+	ledger    *memory.Ledger
 	log       *slog.Logger
 	processes chan struct{} // a semaphore
 
@@ -65,9 +67,9 @@ type entry struct {
 }
 
 // New returns a Service. It does no I/O.
-func New(rooms *sfu.Rooms, tool *ffmpeg.Tool, decoder *encoder.Local, log *slog.Logger) *Service {
+func New(rooms *sfu.Rooms, tool *ffmpeg.Tool, decoder *encoder.Local, ledger *memory.Ledger, log *slog.Logger) *Service {
 	return &Service{
-		rooms: rooms, ffmpeg: tool, decoder: decoder, log: log,
+		rooms: rooms, ffmpeg: tool, decoder: decoder, ledger: ledger, log: log,
 		processes: make(chan struct{}, maxProcesses), entries: map[key]*entry{},
 	}
 }
@@ -161,7 +163,24 @@ func (s *Service) update(ctx context.Context, e *entry, track *sfu.Track) error 
 	if _, err := s.ffmpeg.Path(); err != nil { // before the publisher is asked for a keyframe
 		return err
 	}
-	c, err := capture(ctx, track)
+	account := s.ledger.OpenRoom(e.room, memory.Queues)
+	defer account.Close()
+	if err := account.Check(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	account.OnEnd(cancel)
+	err := s.draw(ctx, e, track, account)
+	if account.Ended() {
+		return memory.ErrShort
+	}
+	return err
+}
+
+// draw is update with an account.
+func (s *Service) draw(ctx context.Context, e *entry, track *sfu.Track, account *memory.Account) error {
+	c, err := capture(ctx, track, account)
 	if err != nil || c.last().Arrived.Equal(e.arrived) {
 		return err
 	}
@@ -171,7 +190,7 @@ func (s *Service) update(ctx context.Context, e *entry, track *sfu.Track) error 
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	jpeg, err := s.render(ctx, e.room, c)
+	jpeg, err := s.render(ctx, c)
 	if err == nil {
 		e.jpeg, e.arrived = jpeg, c.last().Arrived
 	}
@@ -184,6 +203,8 @@ func (s *Service) explain(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, memory.ErrShort):
+		return problem.Newf("transcoder-unavailable", "The node is short of memory, and the room or its publisher holds the most.")
 	case errors.Is(err, errNoKeyframe):
 		return noPicture("The publisher has not sent a keyframe yet.")
 	case errors.Is(err, encoder.ErrTooLarge):

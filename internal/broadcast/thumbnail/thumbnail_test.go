@@ -37,7 +37,7 @@ func newService(t *testing.T, path string, maxPixels int) *Service {
 	}
 	rooms := sfu.NewRooms(sfu.Config{}, log)
 	t.Cleanup(rooms.Close)
-	return New(rooms, tool, decoder, log)
+	return New(rooms, tool, decoder, nil, log)
 }
 
 type publisher struct {
@@ -52,7 +52,7 @@ type publisher struct {
 func publish(t *testing.T, s *Service, name, mimeType string) *publisher {
 	t.Helper()
 	p := &publisher{t: t}
-	p.Source = frameio.NewSource(webrtc.RTPCodecCapability{MimeType: mimeType, ClockRate: 90000}, func() { p.requests.Add(1) })
+	p.Source = frameio.NewSource(webrtc.RTPCodecCapability{MimeType: mimeType, ClockRate: 90000}, nil, func() { p.requests.Add(1) })
 	t.Cleanup(p.Close)
 	claim, err := s.rooms.Publish("room", name, sfu.ClaimConfig{Session: name})
 	if err != nil {
@@ -132,7 +132,7 @@ func TestCaptureAsksForAKeyframeOnlyWhenStale(t *testing.T) {
 				if synctest.Wait(); c.answers {
 					defer time.AfterFunc(100*time.Millisecond, func() { p.send(c.key) }).Stop()
 				}
-				got, err := capture(t.Context(), p.track)
+				got, err := capture(t.Context(), p.track, nil)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -180,7 +180,7 @@ func (b *bed) watch(rid string) *capture {
 	b.t.Helper()
 	var track *sfu.Track
 	testwait.Eventually(b.t, "the layer "+rid+" exists", func() bool { track = b.layers()[rid]; return track != nil })
-	reader, err := frameio.Tap(track)
+	reader, err := frameio.Tap(track, nil)
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func (c connection) close() {
 
 // connect reads the source's cache and starts an encoder for it.
 func (j *job) connect(ctx context.Context) (c connection, err error) {
-	if c.reader, err = frameio.Tap(j.track); err != nil {
+	if c.reader, err = frameio.Tap(j.track, j.account); err != nil {
 		return c, err
 	}
 	var format frames.Track
@@ -68,6 +68,7 @@ func (j *job) readBacklog(ctx context.Context, reader *frameio.Reader) (format f
 	defer j.mu.Unlock()
 	j.progress.hasKeyframe, j.start = true, 0
 	j.timeline = timeline{origin: j.service.limits.origin, bFrames: j.plan.source.bFrames, rungs: make([]rungTimeline, len(j.rungs))}
+	j.backlog.Set(0)
 	var stamps []stamp
 	for ; err == nil; f, err = reader.Read(ready) {
 		if err := j.checkFormat(f.Track); err != nil {
@@ -75,7 +76,8 @@ func (j *job) readBacklog(ctx context.Context, reader *frameio.Reader) (format f
 		}
 		s := j.timeline.convert(f)
 		stamps, backlog = append(stamps, s), append(backlog, input{s.millis, f.Key, f.Data})
-		if f.Arrived.After(tapped) && len(backlog) >= maxQueueFrames { // a flood must not keep the loop going
+		j.backlog.Add(int64(len(f.Data)))
+		if f.Arrived.After(tapped) && (len(backlog) >= maxQueueFrames || j.backlog.Size() > maxQueueBytes) { // a flood must not keep the loop going
 			break
 		}
 	}

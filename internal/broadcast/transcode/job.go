@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
@@ -20,6 +21,7 @@ const (
 	// Limits of the input queue. The lag limit normally applies long before them.
 	maxQueueFrames = 2048
 	maxQueueBytes  = 32 << 20
+	minQueueBytes  = 1 << 20 // whatever the allowance
 )
 
 // Errors that end a job.
@@ -49,9 +51,11 @@ type job struct {
 	done   chan struct{}
 	err    error // valid once done is closed
 
-	queue  chan input
-	queued atomic.Int64 // bytes in queue
-	start  int64        // see encoder.Spec.Start
+	queue   chan input
+	queued  atomic.Int64    // bytes in queue
+	account *memory.Account // for queue
+	backlog *memory.Account // for the frames before queue
+	start   int64           // see encoder.Spec.Start
 
 	mu       sync.Mutex // guards the fields below
 	timeline timeline
@@ -80,7 +84,7 @@ func (j *job) launch(ctx context.Context) {
 	ctx, j.cancel = context.WithCancel(ctx)
 	j.done, j.queue = make(chan struct{}), make(chan input, maxQueueFrames)
 	go func() { // stop waits
-		j.err = j.run(ctx)
+		j.err = j.runCharged(ctx)
 		for _, r := range j.rungs {
 			r.leave(j.number)
 		}
@@ -113,6 +117,27 @@ func (j *job) status() progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.progress
+}
+
+// runCharged is run with an account. It returns memory.ErrShort if the room has to give way.
+func (j *job) runCharged(ctx context.Context) error {
+	j.account = j.service.cfg.Memory.OpenRoom(j.key.room, memory.Queues)
+	defer j.account.Close()
+	if err := j.account.Check(); err != nil {
+		return err
+	}
+	j.backlog = j.account.Part(memory.Queues)
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	j.account.OnEnd(func() { end(memory.ErrShort) })
+	err := j.run(ctx)
+	for len(j.queue) > 0 { // the pipeline may keep the job for a while
+		<-j.queue
+	}
+	if j.account.Ended() {
+		return memory.ErrShort
+	}
+	return err
 }
 
 func (j *job) run(ctx context.Context) error {
@@ -189,7 +214,7 @@ func (j *job) enqueue(ctx context.Context, reader *frameio.Reader) error {
 		case err != nil:
 			return err
 		case admitted:
-			j.queued.Add(int64(len(f.Data)))
+			j.addQueued(len(f.Data))
 			j.queue <- input{s.millis, f.Key, f.Data} // admit has checked for room
 		default:
 			j.service.counters.dropped.Add(1)
@@ -197,6 +222,11 @@ func (j *job) enqueue(ctx context.Context, reader *frameio.Reader) error {
 		}
 	}
 	return ctx.Err()
+}
+
+func (j *job) addQueued(bytes int) {
+	j.queued.Add(int64(bytes))
+	j.account.Add(int64(bytes))
 }
 
 // admit decides whether a frame is queued, and whether the job has failed.
@@ -208,7 +238,7 @@ func (j *job) admit(f frameio.Frame, now time.Time) (s stamp, admitted bool, err
 	if j.monitor.isStalled(lag, limits.stall, now) {
 		return s, false, errStalled
 	}
-	full := len(j.queue) == cap(j.queue) || j.queued.Load() > maxQueueBytes
+	full := len(j.queue) == cap(j.queue) || j.queued.Load() > min(maxQueueBytes, max(j.account.Allowance(), minQueueBytes))
 	admitted, overflow := j.monitor.admit(f.Key, full || lag > limits.lag && p.caughtUp)
 	if overflow {
 		if now.Sub(p.overflowed) < repeatWindow && len(j.rungs) > 1 {
@@ -230,6 +260,7 @@ func (j *job) write(ctx context.Context, enc encoder.Job, backlog []input) error
 		}
 	}
 	clear(backlog) // free the frames
+	j.backlog.Set(0)
 	for {
 		select {
 		case <-ctx.Done():
@@ -238,7 +269,7 @@ func (j *job) write(ctx context.Context, enc encoder.Job, backlog []input) error
 			if err := enc.Write(in.millis, in.key, in.data); err != nil {
 				return err
 			}
-			j.queued.Add(-int64(len(in.data)))
+			j.addQueued(-len(in.data))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
@@ -118,7 +119,7 @@ func (p *pipeline) startJob(ctx context.Context, want plan, now time.Time) {
 	for _, r := range want.rungs {
 		rid := ridOf(p.codec, r)
 		if p.rungs[rid] == nil {
-			p.rungs[rid] = &rung{codec: p.codec, rid: rid, parent: p.track}
+			p.rungs[rid] = &rung{codec: p.codec, rid: rid, parent: p.track, account: p.service.cfg.Memory.OpenRoom(p.key.room, memory.Queues)}
 		}
 		j.rungs = append(j.rungs, p.rungs[rid])
 	}
@@ -211,7 +212,7 @@ func reasonOf(err error) Reason {
 		return NoDecoder
 	case errors.Is(err, encoder.ErrTooLarge):
 		return TooLarge
-	case errors.Is(err, workers.ErrNoCapacity):
+	case errors.Is(err, workers.ErrNoCapacity), errors.Is(err, memory.ErrShort):
 		return NoCapacity
 	case errors.Is(err, errOverloaded):
 		return Overloaded

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -29,6 +30,7 @@ type producer struct {
 type rung struct {
 	codec, rid string
 	parent     *sfu.Track
+	account    *memory.Account // for out
 
 	mu        sync.Mutex      // guards the fields below; taken before the SFU's locks
 	out       *frameio.Source // nil before the first frame
@@ -75,7 +77,7 @@ func (r *rung) derive() error {
 	if r.codec == frames.H264 {
 		codec.SDPFmtpLine = "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f"
 	}
-	out := frameio.NewSource(codec, nil) // the SFU passes keyframe requests and the rotation on
+	out := frameio.NewSource(codec, r.account, nil) // the SFU passes keyframe requests and the rotation on
 	cfg := out.TrackConfig()
 	cfg.RID, cfg.Derived = r.rid, true
 	track, err := r.parent.Derive(cfg, out)
@@ -119,4 +121,5 @@ func (r *rung) close() {
 	if r.closed = true; r.out != nil {
 		r.out.Close()
 	}
+	r.account.Close()
 }

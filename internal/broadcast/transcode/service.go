@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/workset"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/sfu"
@@ -28,6 +29,7 @@ type Config struct {
 	Encoders  Encoders
 	Ladder    Ladder
 	MaxPixels int // of a source
+	Memory    *memory.Ledger
 	Log       *slog.Logger
 	// LacksFFmpeg reports whether it is certain that no node has ffmpeg. It may be nil.
 	LacksFFmpeg func() bool

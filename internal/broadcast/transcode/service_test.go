@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -255,6 +256,29 @@ func TestReasons(t *testing.T) {
 			s.after(2*time.Second, Unavailable, reason, "", 0)
 			s.enable(false)
 			s.after(time.Second, Off, "", "", 0)
+		}
+	})
+}
+
+func TestJobEndsWhenMemoryIsUsedUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 1<<30)
+		s := &simulation{encoders: &fakeEncoders{}, camera: newFakeCamera(1280, 720, 100)}
+		s.bed = newBed(t, s.encoders, Ladder{{360, 60_000}, {180, 30_000}}, func(s *Service) { s.cfg.Memory = ledger })
+		s.publish(&s.camera.Sender)
+		time.Sleep(6*time.Second + 10*time.Millisecond)
+		s.start()
+		ballast := testledger.Fill(t, ledger, testRoom)
+		time.Sleep(2 * time.Second)
+		if got := s.status(); got.State != Unavailable || got.Reason != NoCapacity || len(s.encoders.running()) != 0 {
+			t.Errorf("got %+v, want no job and the reason %s", got, NoCapacity)
+		}
+		ballast.Close()
+		s.after(maxBackoff, Running, "", "t180 t360", 1)
+		s.enable(false)
+		if s.after(time.Second, Off, "", "", 0); ledger.Usage(0).Heap != 0 {
+			t.Errorf("got %d bytes charged without a job, want 0", ledger.Usage(0).Heap)
 		}
 	})
 }

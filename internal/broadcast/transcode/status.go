@@ -49,7 +49,7 @@ var details = map[Reason]string{
 	NoEncoder:     "ffmpeg lacks the encoder: --transcode-encoder for H264, libvpx for VP8.",
 	EncoderFailed: "The encoder does not work. Check its device and --transcode-encoder-args; the node's log has the cause.",
 	NoDecoder:     "ffmpeg lacks a decoder for the publisher's codec.",
-	NoCapacity:    "No node has capacity for another transcoding job.",
+	NoCapacity:    "No node has the CPU time and memory for another transcoding job.",
 	Overloaded:    "The transcoder cannot keep up, so it drops frames or rungs.",
 	Stalled:       "The transcoder stopped producing frames. It is being restarted.",
 	Failed:        "The transcoder failed and is being restarted. The node's log has the cause.",

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/load"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -36,6 +37,7 @@ type Config struct {
 	RPC     *noderpc.RPC
 	FFmpeg  *ffmpeg.Tool
 	Encoder *encoder.Local
+	Memory  *memory.Ledger
 	// Slots is the number of jobs that this node runs at once. 0 means as many as fit,
 	// and -1 none.
 	Slots int
@@ -155,6 +157,9 @@ func (p *Pool) startHere(ctx context.Context, owner string, r request) (_ encode
 	}
 	r.spec.Room = r.room
 	job, err := p.cfg.Encoder.Start(ctx, r.spec)
+	if errors.Is(err, memory.ErrShort) {
+		err = fmt.Errorf("%w: %w", ErrNoCapacity, err)
+	}
 	if err != nil {
 		release()
 		return nil, err

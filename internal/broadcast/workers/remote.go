@@ -80,7 +80,8 @@ func dial(ctx context.Context, transport http.RoundTripper, node string, r reque
 }
 
 func (j *remoteJob) Write(ms int64, key bool, data []byte) error {
-	j.buf = frameMessage(0, ms, key, data).appendTo(j.buf[:0])
+	j.buf = frameMessage(0, ms, key, data).appendTo(j.buf)
+	defer func() { j.buf = frameio.Reuse(j.buf) }()
 	if _, err := j.input.Write(j.buf); err != nil {
 		return fmt.Errorf("send a frame to node %s: %w", j.node, err)
 	}

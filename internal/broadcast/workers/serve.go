@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 )
 
 const (
@@ -75,6 +77,8 @@ func (p *Pool) serveJob(ctx context.Context, owner string, s *stream) error {
 	if err != nil {
 		return err
 	}
+	account := p.cfg.Memory.OpenRoom(r.room, memory.Queues)
+	defer account.Close()
 	log := p.cfg.Log.With("owner", owner, "room", r.room, "publication", r.publication)
 	log.Info("transcoding for another node", "codec", r.spec.Codec, "rungs", len(r.spec.Rungs))
 	var copiers sync.WaitGroup
@@ -82,7 +86,7 @@ func (p *Pool) serveJob(ctx context.Context, owner string, s *stream) error {
 		ended := make(chan error, 2)
 		copiers.Go(func() { ended <- s.sendRungs(job) })
 		copiers.Go(func() {
-			if err := s.receiveSource(job); err != nil {
+			if err := s.receiveSource(job, account); err != nil {
 				ended <- err
 			}
 		})
@@ -156,7 +160,8 @@ type stream struct {
 func (s *stream) send(m message) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.buf = m.appendTo(s.buf[:0])
+	s.buf = m.appendTo(s.buf)
+	defer func() { s.buf = frameio.Reuse(s.buf) }()
 	if _, err := s.w.Write(s.buf); err != nil {
 		return err
 	}
@@ -177,7 +182,7 @@ func (s *stream) sendRungs(job encoder.Job) error {
 
 // receiveSource passes the owner's frames to the job. It returns nil if ffmpeg has ended,
 // because sendRungs then finds out why.
-func (s *stream) receiveSource(job encoder.Job) error {
+func (s *stream) receiveSource(job encoder.Job, account *memory.Account) error {
 	for {
 		m, err := readMessage(s.input)
 		switch {
@@ -188,6 +193,7 @@ func (s *stream) receiveSource(job encoder.Job) error {
 		case !m.isFrame():
 			return fmt.Errorf("%w: message type %d in place of a frame", encoder.ErrInvalid, m.kind)
 		}
+		account.SetRounded(2 * len(m.data)) // the job copies it
 		if err := job.Write(m.millis, m.kind == msgKeyframe, m.data); errors.Is(err, encoder.ErrInvalid) {
 			return err
 		} else if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
@@ -65,7 +66,7 @@ func (j *job) run(ctx context.Context, c ffmpeg.Command, transfer func(p *ffmpeg
 	defer cancel(nil)
 	// Damaged frames are no reason to give up a part.
 	c.Args, c.Background = append(fields("-nostdin -y -v error -max_error_rate 1 -filter_threads 1 -filter_complex_threads 1"), c.Args...), true
-	p, err := j.FFmpeg.Start(ctx, c)
+	p, err := j.start(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -91,6 +92,19 @@ func (j *job) run(ctx context.Context, c ffmpeg.Command, transfer func(p *ffmpeg
 		return fmt.Errorf("%s: %w", c.Name, context.Cause(ctx))
 	}
 	return err
+}
+
+// start starts ffmpeg. It waits while the node lacks the memory, because a composite can be late.
+func (j *job) start(ctx context.Context, c ffmpeg.Command) (*ffmpeg.Process, error) {
+	for {
+		p, err := j.FFmpeg.Start(ctx, c)
+		if !errors.Is(err, memory.ErrShort) {
+			return p, err
+		}
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // observer is a writer that only looks at the data.

@@ -40,6 +40,16 @@ type handoverState struct {
 	Renditions      []*rendition
 }
 
+// Size returns the bytes of media in h.
+func (h *Handover) Size() (size int64) {
+	for _, r := range h.state.Renditions {
+		for _, s := range r.Segments {
+			size += int64(len(s.Data))
+		}
+	}
+	return size
+}
+
 // Encode writes h for DecodeHandover.
 func (h *Handover) Encode(w io.Writer) error { return gob.NewEncoder(w).Encode(h.state) }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -67,6 +68,7 @@ func (in *input) requestKeyframe(now time.Duration) {
 type inputs struct {
 	epoch      time.Time
 	log        *slog.Logger
+	account    *memory.Account // for the deliveries
 	deliveries chan delivery
 	byTrack    map[*sfu.Track]*input
 	wg         sync.WaitGroup
@@ -80,7 +82,7 @@ func (s *inputs) open(ctx context.Context, t *sfu.Track) *input {
 	ctx, cancel := context.WithCancel(ctx)
 	in := &input{track: t, close: cancel}
 	s.byTrack[t] = in
-	r, err := frameio.Tap(t)
+	r, err := frameio.Tap(t, s.account)
 	if err != nil {
 		in.err = err
 		return in
@@ -106,6 +108,7 @@ func (s *inputs) retain(used func(*input) bool) {
 func (s *inputs) close() {
 	s.retain(func(*input) bool { return false })
 	s.wg.Wait()
+	s.account.Close()
 }
 
 // read delivers a track's frames until ctx ends.
@@ -137,9 +140,11 @@ func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
 			}
 		}
 		d.format, d.err = current, formatErr
+		s.account.Add(int64(len(d.data)))
 		select {
 		case s.deliveries <- d:
 		case <-ctx.Done():
+			s.account.Add(-int64(len(d.data)))
 		}
 	}
 }

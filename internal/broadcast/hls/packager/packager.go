@@ -1,6 +1,7 @@
 package packager
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,12 +9,16 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
 // deliveryQueue is the number of frames that may wait for a packager's goroutine.
 const deliveryQueue = 16
+
+// baseMemory estimates the bytes of a packager's playlists, names and audio queues.
+const baseMemory = 256 << 10
 
 // Config configures a Packager.
 type Config struct {
@@ -27,6 +32,7 @@ type Config struct {
 	CanTranscode func(publication string) bool
 	Resume       *Handover // continues another packager's generation; may be nil
 	Silence      *Silence  // may be nil
+	Memory       *memory.Ledger
 	Log          *slog.Logger
 }
 
@@ -34,13 +40,14 @@ type Config struct {
 // bytes that it returns are shared and must not be modified.
 type Packager struct {
 	window *window
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	done   chan struct{}
 	end    time.Duration // of the last segment; valid once done is closed
 }
 
 // Start starts packaging and returns at once. It returns ErrNotLive if the room has no
-// program, unless it resumes a generation. The caller must Close the Packager.
+// program, unless it resumes a generation, and memory.ErrShort if the room has to give way. The
+// caller must Close the Packager.
 func Start(cfg Config) (*Packager, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -59,26 +66,49 @@ func Start(cfg Config) (*Packager, error) {
 	} else if info, err := cfg.Rooms.Info(cfg.Room); err != nil || info.Program == "" {
 		return nil, ErrNotLive
 	}
+	account := cfg.Memory.OpenRoom(cfg.Room, memory.HLS)
+	if err := account.Check(); err != nil {
+		account.Close()
+		return nil, err
+	}
 	follower, err := cfg.Rooms.Follow(cfg.Room)
 	if err != nil {
+		account.Close()
 		return nil, fmt.Errorf("following the room: %w", err)
 	}
+	m.window.account = account
+	m.window.charge()
 	resumed := cfg.Resume != nil
 	cfg.Resume = nil // it would keep the old segments in memory
 	pipe := &pipeline{
 		cfg: cfg, follower: follower, muxer: m, resumed: resumed, rungs: rungDemand{hold: cfg.Hold, status: cfg.Status},
 		silence: silenceLog{total: cfg.Silence, log: cfg.Log},
-		inputs:  inputs{epoch: m.window.epoch, log: cfg.Log, deliveries: make(chan delivery, deliveryQueue), byTrack: make(map[*sfu.Track]*input)},
+		queues:  account.Part(memory.HLS),
+		inputs: inputs{
+			epoch: m.window.epoch, log: cfg.Log, account: account.Part(memory.HLS),
+			deliveries: make(chan delivery, deliveryQueue), byTrack: make(map[*sfu.Track]*input),
+		},
 	}
-	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // it outlives the request that starts it
+	ctx, cancel := context.WithCancelCause(context.Background()) //nolint:forbidigo // it outlives the request that starts it
 	p := &Packager{window: m.window, cancel: cancel, done: make(chan struct{})}
+	account.OnEnd(p.abandon)
 	go p.run(ctx, pipe)
 	return p, nil
+}
+
+// abandon ends the stream for lack of memory, and turns all its segments into gaps.
+func (p *Packager) abandon() {
+	p.cancel(memory.ErrShort)
+	<-p.done                                                  // it waits for no peer
+	_ = p.window.update(func() { p.window.abandoned = true }) // an error of writing has been reported
 }
 
 func (p *Packager) run(ctx context.Context, pipe *pipeline) {
 	defer close(p.done)
 	reason := pipe.run(ctx)
+	if cause := context.Cause(ctx); errors.Is(cause, memory.ErrShort) {
+		reason = cause
+	}
 	ended := !errors.Is(reason, ErrClosed)
 	if ended {
 		pipe.cfg.Log.Info("the HLS stream has ended", "reason", reason)
@@ -110,7 +140,13 @@ func (p *Packager) Playlist(ctx context.Context, name string, msn, part int) ([]
 // Object returns the initialization section, part or segment with a file name. It waits for
 // a part that a playlist has hinted at.
 func (p *Packager) Object(ctx context.Context, name string) ([]byte, error) {
-	return p.window.object(ctx, name)
+	b, err := p.window.object(ctx, name)
+	if !p.window.isSegment(name) {
+		// A part's slice would keep its whole segment, or an array that the segment has outgrown,
+		// in a cache that counts only the part.
+		b = bytes.Clone(b)
+	}
+	return b, err
 }
 
 // Generation returns the random name of the stream, under which a name never has two contents.
@@ -141,6 +177,7 @@ func (p *Packager) Handover() *Handover {
 // Close stops packaging and waits for its goroutines and for ffmpeg. Blocked requests fail
 // with ErrClosed. It may be called more than once.
 func (p *Packager) Close() {
-	p.cancel()
+	p.cancel(nil)
 	<-p.done
+	p.window.account.Close()
 }

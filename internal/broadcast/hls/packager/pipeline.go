@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -40,6 +41,7 @@ type pipeline struct {
 	inputs   inputs
 	rungs    rungDemand
 	slots    []*slot
+	queues   *memory.Account // for the frames of the slots
 
 	audioCodec string // aac or frames.Opus
 	audioInput *input
@@ -70,8 +72,11 @@ func (p *pipeline) run(ctx context.Context) error {
 		p.follower.Close()
 		p.encoder.Wait()
 		p.silence.flush()
+		p.queues.Close()
 	}()
 	err := p.launch(ctx)
+	// From here on, segments are read only inside update, so another goroutine may evict them.
+	p.muxer.window.account.OnShrink(p.muxer.window.shrink)
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	for err == nil {
@@ -79,6 +84,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ErrClosed
 		case d := <-p.inputs.deliveries:
+			p.inputs.account.Add(-int64(len(d.data)))
 			p.receive(d)
 		case f := <-p.encoded:
 			p.muxer.audio.push(f, p.now())
@@ -88,8 +94,20 @@ func (p *pipeline) run(ctx context.Context) error {
 		if err == nil && p.started {
 			err = p.muxer.advance(p.now())
 		}
+		p.queues.SetRounded(p.queuedBytes())
 	}
 	return err
+}
+
+// queuedBytes returns the size of the frames that wait for a part or are kept for a replay.
+func (p *pipeline) queuedBytes() (size int) {
+	for _, s := range p.slots {
+		size += s.bytes
+		if len(s.gop) > 0 {
+			size += len(s.gop[0].data) + s.tail
+		}
+	}
+	return size
 }
 
 // launch chooses the audio codec and restores the renditions of a handover.
@@ -247,7 +265,7 @@ func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
 	}
 	write := func(_ *frames.Track, f playout.AudioFrame) { queue.push(f, p.now()) }
 	if r.Codec == aac {
-		e := playout.NewAACEncoder(p.cfg.FFmpeg, "HLS audio", p.cfg.Room, p.cfg.Log)
+		e := playout.NewAACEncoder(p.cfg.FFmpeg, "HLS audio", p.muxer.window.account, p.cfg.Log)
 		p.encoder.Go(func() { e.Run(ctx) })
 		write, p.encoded = e.Write, e.Frames()
 	}

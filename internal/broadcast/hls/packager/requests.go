@@ -93,3 +93,10 @@ func (w *window) object(ctx context.Context, name string) ([]byte, error) {
 		return nil, nil
 	})
 }
+
+// isSegment reports whether a name is that of a stored segment.
+func (w *window) isSegment(name string) bool {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	return w.objects[name].part == wholeSegment
+}

@@ -20,12 +20,17 @@ const (
 	keyframeAnswer = time.Second
 	// staticAfter is the pause after which video is not expected to reveal its GOP.
 	staticAfter = 2 * time.Second
+	// minStartupBytes is how much video may wait for the start whatever the allowance.
+	minStartupBytes = 4 << 20
 )
 
 // tryStart begins the first segment once the renditions and the target duration are known.
 // Neither can change for players that have read the playlists.
 func (p *pipeline) tryStart(now time.Duration) error {
 	waited := now - p.launched
+	if int64(p.queuedBytes()) > max(p.queues.Allowance(), minStartupBytes) {
+		waited = maxStartup // only the start drains the queues
+	}
 	if p.resumed {
 		if waited < resumeWait && slices.ContainsFunc(p.slots, func(s *slot) bool { return s.target != nil && len(s.frames) == 0 }) {
 			return nil

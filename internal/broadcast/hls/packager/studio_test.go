@@ -208,7 +208,7 @@ func (p *publisher) send(v *stream) *stream {
 	if v.fps == 0 {
 		v.fps = 25
 	}
-	source := frameio.NewSource(v.codec, func() { v.asked.Store(true) })
+	source := frameio.NewSource(v.codec, nil, func() { v.asked.Store(true) })
 	cfg := source.TrackConfig()
 	v.source = source
 	var err error

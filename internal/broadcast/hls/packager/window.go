@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 
 	// A playlist lists listedTime, three target durations or minListed segments (Apple's HLS
 	// Authoring Specification, 8.11), whichever is longest. Segments are kept for keptTime or
-	// seven target durations, and their media within maxWindowBytes.
+	// seven target durations, and their media within maxWindowBytes and the allowance.
 	listedTime     = 15 * time.Second
 	minListed      = 6
 	keptTime       = time.Minute
@@ -58,12 +60,13 @@ func (o object) bytes() []byte {
 }
 
 // window stores a generation's recent segments and its playlists. One goroutine writes it,
-// inside update; requests read it.
+// inside update; requests read it, and the ledger's goroutine may evict segments.
 type window struct {
 	generation string
 	key        []byte    // of the MAC in object names
 	epoch      time.Time // time 0 of the timeline
 	maxBytes   int
+	account    *memory.Account
 	waiters    chan struct{} // a semaphore
 
 	mu              sync.RWMutex // guards the fields below and the renditions
@@ -80,6 +83,7 @@ type window struct {
 	stale           bool   // multivariant must be rendered again
 	writeErr        error
 	ended           bool          // the playlists have EXT-X-ENDLIST
+	abandoned       bool          // no media is kept
 	stopped         error         // why nothing more will be written; nil while running
 	changed         chan struct{} // closed and replaced by each update
 }
@@ -96,6 +100,11 @@ func newWindow(epoch time.Time) *window {
 		waiters: make(chan struct{}, maxWaiters), target: minTarget, sequence: first, discontinuities: first,
 		objects: make(map[string]object), changed: make(chan struct{}),
 	}
+}
+
+// shrink obeys a lower allowance.
+func (w *window) shrink() {
+	_ = w.update(func() {}) // the writer reports its own errors
 }
 
 // update runs write, renders the playlists and wakes the blocked requests. The methods below
@@ -240,13 +249,16 @@ func (w *window) largestOpenSegment() (size int) {
 	return size
 }
 
-// evict removes the expired segments of all renditions. Beyond maxBytes it also turns the oldest
-// into gaps, which keeps the playlists long enough, but never the last closed one.
+// evict removes the expired segments of all renditions. Beyond maxBytes or the allowance it also
+// turns the oldest into gaps, which keeps the playlists long enough. It spares the last closed one,
+// and for the allowance also those at which players start.
 func (w *window) evict() {
 	kept := w.sequence - minListed // the first sequence number to keep
+	needed := w.sequence - 1
 	for _, r := range w.renditions {
 		if len(r.Segments) > 0 {
 			kept = min(kept, r.Segments[r.since(max(keptTime, 7*w.target))].Sequence)
+			needed = min(needed, r.Segments[r.since(w.holdBack+minPart)].Sequence)
 		}
 	}
 	for _, r := range w.renditions {
@@ -255,7 +267,18 @@ func (w *window) evict() {
 			r.Segments = slices.Delete(r.Segments, 0, 1)
 		}
 	}
-	for sequence := kept; w.bytes > w.maxBytes && sequence < w.sequence-1; sequence++ {
+	w.dropMedia(kept, w.sequence-1, int64(w.maxBytes))
+	w.dropMedia(kept, needed, w.account.Allowance())
+	if w.abandoned {
+		w.dropMedia(kept, w.sequence, 0)
+	}
+	w.charge()
+}
+
+// dropMedia turns the segments from one sequence number up to another into gaps, until the window
+// has at most limit bytes.
+func (w *window) dropMedia(from, to int, limit int64) {
+	for sequence := from; int64(w.bytes) > limit && sequence < to; sequence++ {
 		for _, r := range w.renditions {
 			i, found := slices.BinarySearchFunc(r.Segments, sequence, func(s *segment, n int) int { return s.Sequence - n })
 			if !found || len(r.Segments[i].Data) == 0 {
@@ -268,6 +291,17 @@ func (w *window) evict() {
 			}
 		}
 	}
+}
+
+// charge updates the account, which includes the spare capacity of the open segments.
+func (w *window) charge() {
+	size := baseMemory + w.bytes
+	for _, r := range w.renditions {
+		if s := r.last(); s != nil {
+			size += cap(s.Data) - len(s.Data)
+		}
+	}
+	w.account.Set(int64(size))
 }
 
 func (w *window) remove(s *segment) {

@@ -108,7 +108,7 @@ func publishSwitchable(t *testing.T, rooms *sfu.Rooms, room string, clip *record
 	track, err := claim.AddTrack(sfu.TrackConfig{Kind: "video", Codec: clip.Codec}, src)
 	must(err)
 	for rid, c := range derived {
-		out := frameio.NewSource(c.Codec, nil)
+		out := frameio.NewSource(c.Codec, nil, nil)
 		cfg := out.TrackConfig()
 		cfg.RID, src.derived[out] = rid, c
 		_, err := track.Derive(cfg, out)

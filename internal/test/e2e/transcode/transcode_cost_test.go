@@ -70,7 +70,7 @@ func ladderArrivals(t *testing.T, tracks []*sfu.Track, d time.Duration) (all []m
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	for _, track := range tracks {
-		reader, err := frameio.Tap(track)
+		reader, err := frameio.Tap(track, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
