@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 )
@@ -39,7 +40,7 @@ func CauseOf(err error) string {
 		return "tls"
 	case errors.Is(err, bridge.ErrMalformed):
 		return "stream-malformed"
-	case errors.Is(err, errTooSlow):
+	case errors.Is(err, errTooSlow), errors.Is(err, memory.ErrShort):
 		return "too-slow"
 	case errors.Is(err, errVideoCodec), errors.Is(err, rtc.ErrVideoCodec):
 		return "video-codec"
