@@ -25,19 +25,10 @@ func (t *Table) SetLimits(handshakes int, evictAfter, staleAge time.Duration) {
 	}
 }
 
-// SetAdmission sets how long offers wait for a slot and how many sessions of a role may be
-// unconnected. Zero keeps a value.
-func (t *Table) SetAdmission(wait time.Duration, unconnected int64) {
-	if wait > 0 {
-		t.admission.wait = wait
-	}
-	if unconnected > 0 {
-		t.admission.publishers.limit, t.admission.viewers.limit = unconnected, unconnected
-	}
+// SetMaxUnconnected sets how many sessions of a role may be unconnected.
+func (t *Table) SetMaxUnconnected(n int64) {
+	t.admission.publishers.limit, t.admission.viewers.limit = n, n
 }
-
-// SetMeanOfferTime sets the estimated time to answer one offer.
-func (t *Table) SetMeanOfferTime(d time.Duration) { t.admission.meanTime.Store(int64(d)) }
 
 // SetHandshakeTimeout sets how long a viewer's handshake may take.
 func (t *Table) SetHandshakeTimeout(d time.Duration) { t.viewerGroup.HandshakeTimeout = d }

@@ -57,6 +57,7 @@ type controller struct {
 	throttled                     ewma
 	active, slow                  ewma // viewers that receive media; slow lags behind active
 
+	burst      burstDetector
 	overload   overloadDetector
 	link       link
 	admissions admissionCounter
@@ -76,7 +77,7 @@ func (c *controller) observe(s Sample) (changed bool) {
 	c.last = s
 	if !c.started {
 		c.started = true
-		c.cpu.prior, c.shards.prior = viewerCost, viewerCost
+		c.cpu, c.shards = newResource(), newResource()
 		c.overload.ceiling = viewerLimit
 		c.active, c.slow = ewma(c.sending(s)), ewma(c.sending(s))
 		return false
@@ -95,14 +96,15 @@ func (c *controller) observe(s Sample) (changed bool) {
 	c.sendDrops.add(increase(prev.SendDrops, s.SendDrops)/sec, alpha)
 	c.recvDrops.add(increase(prev.RecvDrops, s.RecvDrops)/sec, alpha)
 	c.sched = s.Sched
+	c.burst.observe(joins, sec*s.capacity(), alpha)
 	// Joins are transient, so their cost is excluded from the steady load.
 	fall := smoothing
 	if c.overload.recentlyDelayed(s) {
 		fall = slowDecay
 	}
-	c.cpu.add(max(0, used-joins)/sec/s.capacity(), dt, fall, float64(c.active), s.capacity())
+	c.cpu.add(max(0, used-joins)/sec/s.capacity(), dt, fall, float64(c.active), s.capacity(), c.burst.active)
 	c.children.add(max(0, s.children-prev.children).Seconds()/sec/s.capacity(), alpha)
-	c.shards.add(s.Busy, dt, fall, float64(c.active), float64(s.Cores))
+	c.shards.add(s.Busy, dt, fall, float64(c.active), float64(s.Cores), c.burst.active)
 	c.throttled.add(s.Throttled, alpha)
 	c.link.observe(s, s.SendDrops > prev.SendDrops, tooManyDrops(c.sendDrops, c.out))
 	c.overload.update(c, dt)
@@ -127,14 +129,25 @@ type request struct {
 // a refusal and whether the refusal closed the role's gate.
 func (c *controller) admit(role Role, r request) (reason Reason, changed bool) {
 	if reason = c.check(role, r, 1); reason == ReasonNone {
-		c.admissions.add(role, r.now)
+		c.count(role, r.now)
 		return ReasonNone, false
 	}
+	return reason, c.closeGate(role, reason, r.now)
+}
+
+// count records an admission.
+func (c *controller) count(role Role, now time.Time) {
+	c.admissions.add(role, now)
+	c.burst.admit(role)
+}
+
+// closeGate records a refusal and reports whether the role's gate was open.
+func (c *controller) closeGate(role Role, reason Reason, now time.Time) (changed bool) {
 	g := &c.gates[role]
 	if changed = !g.closed; changed {
-		*g = gate{closed: true, since: r.now, reason: reason}
+		*g = gate{closed: true, since: now, reason: reason}
 	}
-	return reason, changed
+	return changed
 }
 
 // check returns the reason to refuse more sessions of a role, or ReasonNone.
@@ -261,6 +274,17 @@ func (c *controller) headroom(r request) int {
 
 // resource tracks the utilization of a resource, from 0 to 1.
 type resource struct {
+	estimate
+	steady estimate // of the last sample outside of a burst of joins
+}
+
+func newResource() resource {
+	initial := estimate{prior: viewerCost}
+	return resource{initial, initial}
+}
+
+// estimate relates the utilization of a resource to the number of viewers.
+type estimate struct {
 	level ewma
 	// prior is the long-term estimate of a viewer's cost, in cores. It is kept while
 	// there are no viewers to measure.
@@ -269,14 +293,17 @@ type resource struct {
 }
 
 // add records a utilization measured with the given number of viewers. fall is the time
-// constant for a falling level.
-func (r *resource) add(level float64, dt, fall time.Duration, viewers float64, cores float64) {
-	over := smoothing
-	if level < float64(r.level) {
+// constant for a falling level, except for what a burst of joins has added to it.
+func (r *resource) add(level float64, dt, fall time.Duration, viewers float64, cores float64, inBurst bool) {
+	over, raisedByJoins := smoothing, inBurst && float64(r.level) > r.steady.predictTotal(viewers, cores)
+	if level < float64(r.level) && !raisedByJoins {
 		over = fall
 	}
 	r.level.add(level, weight(dt, over))
 	r.measured = viewers
+	if !inBurst {
+		r.steady = r.estimate
+	}
 	if viewers < 1 {
 		return
 	}
@@ -285,14 +312,24 @@ func (r *resource) add(level float64, dt, fall time.Duration, viewers float64, c
 	r.prior += trust * (min(max(seen, viewerCost/4), viewerCost*8) - r.prior)
 }
 
+// predictSteady returns the level for a total number of viewers, without the cost of their joins.
+func (r *resource) predictSteady(viewers float64, cores float64) float64 {
+	return min(r.predictTotal(viewers, cores), r.steady.predictTotal(viewers, cores))
+}
+
 // cost returns the share of the resource that one more viewer takes.
-func (r *resource) cost(cores float64) float64 {
+func (r *estimate) cost(cores float64) float64 {
 	return (priorWeight*r.prior/cores + float64(r.level)) / (priorWeight + r.measured)
 }
 
 // predict returns the level with the given number of additional viewers.
-func (r *resource) predict(viewers float64, cores float64) float64 {
+func (r *estimate) predict(viewers float64, cores float64) float64 {
 	return float64(r.level) + viewers*r.cost(cores)
+}
+
+// predictTotal returns the level for a total number of viewers.
+func (r *estimate) predictTotal(viewers float64, cores float64) float64 {
+	return r.predict(viewers-r.measured, cores)
 }
 
 // ewma is an exponentially weighted moving average.

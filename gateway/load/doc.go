@@ -11,11 +11,14 @@
 // is currently too high for this machine, so the limit falls to the present load and
 // then recovers slowly.
 //
+// A burst of joins (burst.go) raises both kinds of signals for a moment. [Monitor.Wait]
+// therefore lets an offer wait if it fits the load from before the burst.
+//
 // A lightly loaded node admits all sessions, however slow its machine is, because
 // refusing viewers would not make it faster. Light load is determined from packet
 // counts rather than from times, which other processes inflate. A full link (link.go)
 // and the memory limit (limits.go) apply at any load.
 //
-// Monitor.Run is the only goroutine. Monitor.mu guards the controller. The only
-// callback made with it held is Source.Census, which takes no lock.
+// Monitor.Run is the only goroutine. Monitor.mu guards the controller and the queues.
+// The only callback made with it held is Source.Census, which takes no lock.
 package load

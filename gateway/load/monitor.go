@@ -1,17 +1,20 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/fairqueue"
 )
 
 const (
 	// sampleInterval is the time between two samples.
 	sampleInterval = 100 * time.Millisecond
 	// idleInterval replaces it while the node is idle: packets and sessions are
-	// unchanged, it refuses nothing, and its CPU level is below idleCPU.
+	// unchanged, it refuses or delays nothing, and its CPU level is below idleCPU.
 	idleInterval = time.Second
 	idleCPU      = 0.05
 )
@@ -57,6 +60,7 @@ type Monitor struct {
 	mu         sync.Mutex // guards the fields below
 	controller controller
 	pending    [roles]int // admitted offers that are still being answered
+	waiting    [roles]fairqueue.Queue
 }
 
 // NewMonitor returns a Monitor that admits all sessions until the first sample.
@@ -121,8 +125,11 @@ func (m *Monitor) sample(now time.Time) (idle bool) {
 			}
 		}
 	}
+	m.admitWaiting(Publisher, now)
+	m.admitWaiting(Viewer, now)
 	idle = s.PacketsIn == last.PacketsIn && s.PacketsOut == last.PacketsOut && s.Census == last.Census &&
-		m.controller.cpuLevel() < idleCPU && !before[Viewer].closed && !before[Publisher].closed
+		m.controller.cpuLevel() < idleCPU && !before[Viewer].closed && !before[Publisher].closed &&
+		m.waiting[Viewer].Len()+m.waiting[Publisher].Len() == 0
 	m.mu.Unlock()
 	m.notify(changes...)
 	return idle
@@ -132,10 +139,7 @@ func (m *Monitor) sample(now time.Time) (idle bool) {
 // caller must call done once the offer is answered or has failed. From then on the
 // session is counted through Source.Census.
 func (m *Monitor) Admit(role Role) (done func(), reason Reason) {
-	select {
-	case m.offered <- struct{}{}:
-	default:
-	}
+	m.wake()
 	now := time.Now()
 	m.mu.Lock()
 	reason, changed := m.controller.admit(role, m.request(now))
@@ -143,19 +147,80 @@ func (m *Monitor) Admit(role Role) (done func(), reason Reason) {
 		m.pending[role]++
 	}
 	m.mu.Unlock()
+	return m.report(role, reason, changed), reason
+}
+
+// Wait is like Admit, but lets a session wait for up to 2 s if it is expected to fit once the
+// present joins are over. If ctx ends first, it returns ReasonJoins and counts no refusal.
+func (m *Monitor) Wait(ctx context.Context, role Role) (done func(), reason Reason) {
+	m.wake()
+	m.mu.Lock()
+	reason = m.awaitTurn(ctx, role)
+	if reason != ReasonNone && ctx.Err() != nil {
+		m.mu.Unlock()
+		return nil, ReasonJoins
+	}
+	changed := reason != ReasonNone && m.controller.closeGate(role, reason, time.Now())
+	m.mu.Unlock()
+	return m.report(role, reason, changed), reason
+}
+
+// awaitTurn admits a session after those that are waiting, or returns the reason for refusing
+// it. The caller must hold mu, which is unlocked during the wait.
+func (m *Monitor) awaitTurn(ctx context.Context, role Role) Reason {
+	now, c, queue := time.Now(), &m.controller, &m.waiting[role]
+	m.admitWaiting(role, now)
+	r := m.request(now)
+	reason := c.check(role, r, 1)
+	if reason == ReasonNone && queue.Len() == 0 {
+		m.reserve(role, now)
+		return ReasonNone
+	}
+	if c.fitsSteadyLoad(role, r, 1) && queue.Wait(ctx, &m.mu, !c.fitsSteadyLoad(role, r, queue.Len()+1), nil) {
+		return ReasonNone
+	}
+	return cmp.Or(reason, ReasonJoins)
+}
+
+// admitWaiting admits as many waiting sessions as fit now. The caller must hold mu.
+func (m *Monitor) admitWaiting(role Role, now time.Time) {
+	queue := &m.waiting[role]
+	for queue.Len() > 0 && m.controller.check(role, m.request(now), 1) == ReasonNone {
+		m.reserve(role, now)
+		queue.Grant()
+	}
+}
+
+// reserve counts an admitted session until its done is called. The caller must hold mu.
+func (m *Monitor) reserve(role Role, now time.Time) {
+	m.controller.count(role, now)
+	m.pending[role]++
+}
+
+// wake ends the long interval between the samples of an idle node.
+func (m *Monitor) wake() {
+	select {
+	case m.offered <- struct{}{}:
+	default:
+	}
+}
+
+// report counts the decision on an offer, and reports a gate that it has closed. It returns the
+// function that ends an admitted offer, or nil. The caller must not hold mu.
+func (m *Monitor) report(role Role, reason Reason, closed bool) (done func()) {
 	if reason != ReasonNone {
 		m.refused[role][reason].Add(1)
-		if changed {
+		if closed {
 			m.notify(Change{Role: role, Closed: true, Why: reason})
 		}
-		return nil, reason
+		return nil
 	}
 	m.admitted[role].Add(1)
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.pending[role]--
-	}, ReasonNone
+	}
 }
 
 // request returns the current state for an admission. The caller must hold mu.

@@ -30,6 +30,9 @@ type overloadDetector struct {
 	reason  Reason
 	ceiling float64 // current load limit for viewers
 
+	since   time.Time // of the present overload
+	byJoins bool      // it began in a burst of joins, less than burstGrace ago
+
 	late, starved time.Time // since when packets and goroutines, respectively, wait too long
 	last          time.Time // when either last did
 	throttled     time.Time // since when the CPU quota is used up too often
@@ -49,6 +52,10 @@ func (t *overloadDetector) update(c *controller, dt time.Duration) {
 	late := isSustained(&t.late, c.last.Delay > maxDelay, now)
 	starved := isSustained(&t.starved, c.sched > maxDelay, now)
 	throttled := isSustained(&t.throttled, c.throttled > throttledShare, now)
+	if t.reason == ReasonNone { // an overload would begin with this sample
+		t.since, t.byJoins = now, c.burst.active
+	}
+	t.byJoins = t.byJoins && now.Sub(t.since) < burstGrace
 	t.reason = ReasonNone
 	switch {
 	case c.isLightlyLoaded(0): // viewers are not the cause
@@ -65,6 +72,9 @@ func (t *overloadDetector) update(c *controller, dt time.Duration) {
 	}
 	if t.reason == ReasonNone {
 		t.ceiling = min(viewerLimit, t.ceiling+recovery*dt.Seconds())
+		return
+	}
+	if t.byJoins { // it stops further joins, which may be enough
 		return
 	}
 	level := max(c.cpuLevel(), float64(c.shards.level))

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/analytics"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/fairqueue"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -170,6 +171,8 @@ func (e *Endpoints) noProgram(room string) error {
 // open admits an offer by the room's lock, the caller's limits and the node's load, and
 // then passes it to the endpoint.
 func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(http.ResponseWriter, *http.Request, session.Labels) error) error {
+	// The endpoint's queue for a slot needs to know the caller, and how long it has waited at the gate.
+	r.Request = r.WithContext(fairqueue.WithHolder(r.Context(), r.Caller.Holder(r.Room(), r.Subnet())))
 	ctx, target := r.Context(), targetOf(r)
 	if err := e.Gate.CheckLock(ctx, r.Caller, target.Room); err != nil {
 		return err

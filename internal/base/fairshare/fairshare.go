@@ -32,6 +32,21 @@ func (s *Shares) Add(h Holder) {
 	s.identities[h.Identity]++
 }
 
+// Remove reverses Add.
+func (s *Shares) Remove(h Holder) {
+	decrement(s.subnets, h.Subnet)
+	decrement(s.credentials, h.Credential)
+	decrement(s.identities, h.Identity)
+}
+
+func decrement[K comparable](counts map[K]int, key K) {
+	if counts[key] > 1 {
+		counts[key]--
+	} else {
+		delete(counts, key)
+	}
+}
+
 // Of returns a holder's share, which has a meaning only in comparison with another.
 func (s *Shares) Of(h Holder) int {
 	share := 2 * (s.subnets[h.Subnet] + s.credentials[h.Credential] + s.identities[h.Identity])

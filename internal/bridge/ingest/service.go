@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -105,7 +106,7 @@ func (s *Service) Serve(ctx context.Context, e bridge.Encoder) {
 func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Reader, onAir func()) (session.Cause, error) {
 	defer func() { _ = r.Close() }()
 	gate := s.cfg.Stages.Gate
-	release, err := gate.Admission.Admit(load.Publisher)
+	release, err := gate.Admission.Admit(ctx, load.Publisher, fairshare.Holder{Identity: labels.Room})
 	if err != nil {
 		return "", err
 	}

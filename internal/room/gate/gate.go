@@ -77,7 +77,7 @@ func (g *Gate) AdmitPlayback(
 		}
 		defer releaseLink()
 	}
-	releaseLoad, err := g.Admission.Admit(role)
+	releaseLoad, err := g.Admission.Admit(ctx, role, caller.Holder(target.Room, subnet))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/base/fairqueue"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -69,11 +71,12 @@ func (a *Admission) Run(ctx context.Context) { a.monitor.Run(ctx) }
 // Status returns the last measurement.
 func (a *Admission) Status() load.Status { return a.monitor.Status() }
 
-// Admit reserves capacity for an offer, or returns an error. The caller calls done after
+// Admit reserves capacity for the holder's offer, or returns an error. In a burst of joins it
+// waits for up to fairqueue.MaxWait, so the caller must hold no lock. The caller calls done after
 // it has answered or refused the offer. Call Admit after authorization, so that
 // unauthorized clients learn nothing about the load, and before parsing the offer.
-func (a *Admission) Admit(role load.Role) (done func(), err error) {
-	done, reason := a.monitor.Admit(role)
+func (a *Admission) Admit(ctx context.Context, role load.Role, holder fairshare.Holder) (done func(), err error) {
+	done, reason := a.monitor.Wait(fairqueue.WithHolder(ctx, holder), role)
 	if reason != load.ReasonNone {
 		return nil, problem.New("overloaded")
 	}
