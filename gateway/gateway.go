@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/api/listener"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
@@ -76,6 +77,7 @@ type Gateway struct {
 	composer      *compose.Composer
 	admission     *placement.Admission
 	uplink        *uplink.Link
+	pending       pending.Set
 	placer        *placement.Placer
 	owner         *placement.Owner
 	drainer       *drain.Drainer

@@ -74,6 +74,7 @@ func (g *Gateway) openHTTP(context.Context) (err error) {
 		Address: cfg.HTTP, RedirectAddress: cfg.HTTPRedirect, AdminAddress: unlessOff(cfg.Admin),
 		TLS: cfg.hasTLS(), Certificates: g.certs, HTTPSOnly: cfg.HTTPSOnly, HSTS: cfg.HSTS,
 		Proxies: cfg.TrustedProxies, ProxyProtocol: cfg.ProxyProtocol, IdleTimeout: cfg.HTTPIdleTimeout, InFlight: g.inFlight, Log: g.log, Env: cfg.Env,
+		Pending: &g.pending,
 	})
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
@@ -62,7 +63,7 @@ func openRTMP(g *Gateway) (feature, error) {
 	return feature{
 		run: func(ctx context.Context) {
 			for _, l := range listeners {
-				g.workers.Go(func() { rtmp.Serve(ctx, l, func(e bridge.Encoder) { g.ingest.Serve(ctx, e) }, g.log) })
+				g.workers.Go(func() { rtmp.Serve(ctx, l, func(e bridge.Encoder) { g.serveEncoder(ctx, e) }, g.log) })
 			}
 		},
 		close: func() {
@@ -80,7 +81,7 @@ func openSRT(g *Gateway) (feature, error) {
 		return feature{}, err
 	}
 	l, err := srt.Listen(srt.Config{
-		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: g.cfg.SRTLatency, Passphrase: passphrase, Log: g.log,
+		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: g.cfg.SRTLatency, Passphrase: passphrase, Pending: &g.pending, Log: g.log,
 		WrongPassphrase: func(from netip.Addr) bool {
 			status, _ := g.api.Refuse(bridge.SRT, session.RolePublisher, "", from, problem.Newf("unauthorized", "The passphrase is wrong."))
 			return status == http.StatusTooManyRequests
@@ -91,9 +92,16 @@ func openSRT(g *Gateway) (feature, error) {
 	}
 	g.srtURL = g.streamURL("srt", l.Addr())
 	return feature{
-		run:   func(ctx context.Context) { l.Serve(func(e bridge.Encoder) { g.ingest.Serve(ctx, e) }) },
+		run:   func(ctx context.Context) { l.Serve(func(e bridge.Encoder) { g.serveEncoder(ctx, e) }) },
 		close: func() { _ = l.Close() },
 	}, nil
+}
+
+// serveEncoder stops asking for an encoder's admission if its connection is dropped meanwhile.
+func (g *Gateway) serveEncoder(ctx context.Context, e bridge.Encoder) {
+	ctx, cancel := pending.Of(e).Context(ctx)
+	defer cancel()
+	g.ingest.Serve(ctx, e)
 }
 
 // stages returns the checks for the clients of other protocols.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/session/internal/mux"
 	"github.com/sluicemedia/sluice/session/internal/negotiate"
 	"github.com/sluicemedia/sluice/session/internal/transport"
@@ -100,7 +101,7 @@ func (s *Session) PretendConnected() {
 }
 
 // MaxUnbound is the limit on ICE-TCP connections that belong to no session.
-const MaxUnbound = mux.MaxUnbound
+const MaxUnbound = pending.MaxConnections
 
 // MaxAddresses is the limit on a session's addresses, including TCP connections.
 const MaxAddresses = mux.MaxAddresses

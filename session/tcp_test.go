@@ -159,20 +159,20 @@ func TestUnboundTCPConnLimit(t *testing.T) {
 		conns = append(conns, c)
 		return c
 	}
-	for range session.MaxUnbound {
+	dial()
+	testwait.Eventually(t, "the first connection is served", func() bool { return table.TCPConns() == 1 })
+	for range session.MaxUnbound - 1 {
 		dial()
 	}
 	testwait.Eventually(t, "the connection limit is reached", func() bool { return table.TCPConns() == session.MaxUnbound })
-	last := dial()
-	if err := last.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
+	dial()
+	if err := conns[0].SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := last.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("connection above the limit: got %v, want EOF", err)
+	if _, err := conns[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the oldest connection: got %v, want EOF", err)
 	}
-	if got := table.TCPConns(); got > session.MaxUnbound {
-		t.Errorf("got %d connections, want at most the limit", got)
-	}
+	testwait.Eventually(t, "the new connection has replaced it", func() bool { return table.TCPConns() == session.MaxUnbound })
 }
 
 // The number of connections of one session is limited.

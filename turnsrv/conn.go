@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
@@ -130,7 +131,8 @@ type streamConn struct {
 	from      netip.AddrPort
 	idle      time.Duration // read timeout while there is no allocation
 	allocated func() bool
-	in        []byte // bytes read but not yet parsed
+	entry     *pending.Entry // nil unless the listener awaits an admission
+	in        []byte         // bytes read but not yet parsed
 	buffer    [4096]byte
 	deadline  time.Time // the current read deadline
 
@@ -145,6 +147,8 @@ const (
 	// maxPending holds about a second of high-quality video. Messages that do not fit
 	// are dropped.
 	maxPending = 1 << 20
+	// maxUnadmitted replaces maxPending until the first allocation.
+	maxUnadmitted = 16 << 10
 	// writeTimeout limits each write of the pending data.
 	writeTimeout = 10 * time.Second
 	// allocatedIdleTimeout is longer than the interval at which clients refresh an
@@ -153,7 +157,7 @@ const (
 )
 
 func newStreamConn(c net.Conn, idle time.Duration) *streamConn {
-	return &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, wake: make(chan struct{}, 1)}
+	return &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, entry: pending.Of(c), wake: make(chan struct{}, 1)}
 }
 
 var errFrame = errors.New("turnsrv: neither STUN nor channel data")
@@ -224,7 +228,7 @@ func (sc *streamConn) fill() error {
 func (sc *streamConn) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	if sc.closing || len(sc.pending)+len(b) > maxPending {
+	if size := len(sc.pending) + len(b); sc.closing || size > maxPending || size > maxUnadmitted && sc.entry.IsPending() {
 		return false
 	}
 	sc.pending = append(sc.pending, b...)
@@ -269,16 +273,20 @@ func (sc *streamConn) closeAfterFlush() {
 	}
 }
 
-// closeRaw closes the TCP connection without a TLS close_notify, which could block.
+// closeRaw closes the TCP connection first, because a TLS close_notify could block. The layers
+// above it must be closed too: the listener counts the connection until then.
 func (sc *streamConn) closeRaw() error {
 	c := sc.Conn
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {
-			return c.Close()
+			break
 		}
 		c = outer.NetConn()
 	}
+	err := c.Close()
+	_ = sc.Conn.Close() // reports that it is closed
+	return err
 }
 
 // Close closes the connection and stops writeLoop.

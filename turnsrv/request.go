@@ -158,6 +158,9 @@ func (g generator) AllocatePacketConn(string, int) (net.PacketConn, net.Addr, er
 	pc.mu.Lock()
 	pc.allocations[a.client] = a
 	pc.mu.Unlock()
+	if sc, ok := pc.transport.(*streamConn); ok {
+		sc.entry.Admit()
+	}
 	return a, a.LocalAddr(), nil
 }
 

@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
-	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
@@ -34,75 +33,23 @@ func (p *Port) accept() {
 			_ = retry.Sleep(p.ctx, 100*time.Millisecond) // Accept fails once the port is closed
 			continue
 		}
-		from := sourceOf(c)
-		if !p.handshakes.tryAcquire(from) {
-			_ = c.Close() // nothing was sent yet
-			p.logRefusal(c, errors.New("too many pending handshakes"))
-			continue
+		t, err := p.track(c)
+		if err != nil {
+			return // the port was closed meanwhile
 		}
-		p.wg.Go(func() {
-			defer p.handshakes.release(from)
-			p.serveConn(c)
-		})
+		counted := p.handshakes.Track(t, func(reason error) { p.logRefusal(c, reason) })
+		p.wg.Go(func() { p.serveConn(counted) })
 	}
-}
-
-// handshakeLimiter limits the connections whose peer is not identified yet, in total
-// and per source.
-type handshakeLimiter struct {
-	mu        sync.Mutex // guards the rest
-	total     int
-	perSource map[netip.Prefix]int
-}
-
-func (l *handshakeLimiter) tryAcquire(from netip.Prefix) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.total >= maxHandshakes || l.perSource[from] >= maxHandshakesPerSource {
-		return false
-	}
-	l.total++
-	l.perSource[from]++
-	return true
-}
-
-func (l *handshakeLimiter) release(from netip.Prefix) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.total--
-	if l.perSource[from]--; l.perSource[from] == 0 {
-		delete(l.perSource, from)
-	}
-}
-
-// sourceOf returns the prefix that one client is assumed to control: an IPv4 address or
-// an IPv6 /64.
-func sourceOf(c net.Conn) netip.Prefix {
-	at, err := netip.ParseAddrPort(c.RemoteAddr().String())
-	if err != nil {
-		return netip.Prefix{}
-	}
-	ip := at.Addr().Unmap().WithZone("")
-	bits := 32
-	if ip.Is6() {
-		bits = 64
-	}
-	source, _ := ip.Prefix(bits) // bits is valid for the family
-	return source
 }
 
 // serveConn performs the handshake on an accepted connection and hands it to the
 // listener for its protocol.
 func (p *Port) serveConn(raw net.Conn) {
-	t, err := p.track(raw)
-	if err != nil {
-		return // the port was closed meanwhile
-	}
 	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
 	defer cancel()
-	if err := p.receive(ctx, &conn{Conn: t}); err != nil {
-		_ = t.Close() // the first error is the relevant one
-		if p.ctx.Err() == nil && !errors.Is(err, io.EOF) {
+	if err := p.receive(ctx, &conn{Conn: raw}); err != nil {
+		_ = raw.Close() // the first error is the relevant one
+		if p.ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 			p.logRefusal(raw, err)
 		}
 	}
@@ -166,6 +113,7 @@ func (p *Port) deliverHTTP(ctx context.Context, c net.Conn) error {
 	if err := c.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
+	pending.Of(c).Admit()
 	if !p.http.put(c, ctx.Done()) {
 		return ErrRefused
 	}
@@ -187,6 +135,7 @@ func (p *Port) deliver(ctx context.Context, proto Protocol, c *conn) error {
 	if err := c.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
+	pending.Of(c).Admit()
 	if !l.put(c, ctx.Done()) {
 		return ErrRefused
 	}

@@ -3,13 +3,14 @@ package link_test
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -24,19 +25,14 @@ func TestIdleConnectionFlood(t *testing.T) {
 	defer a.Close()
 	l := a.Listener(link.Raft)
 	outsider := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}} // Linux has all of 127.0.0.0/8
-	refused := 0
-	for range 1100 {
+	var flood []net.Conn
+	for range pending.MaxConnections + 50 {
 		c, err := outsider.DialContext(t.Context(), "tcp", a.Address())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if err := c.SetReadDeadline(time.Now().Add(time.Millisecond)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			refused++
-		}
+		flood = append(flood, c)
 	}
 	ctx, cancel := context.WithTimeout(dialContext(t), testwait.Limit(2*time.Second))
 	defer cancel()
@@ -46,7 +42,10 @@ func TestIdleConnectionFlood(t *testing.T) {
 	}
 	defer c.Close()
 	accepted(t, l).Close()
-	if warned := log.count("refused"); warned > 2 || refused == 0 { // the handshake limit and the handshake timeout
-		t.Errorf("%d warnings of %d connections, want one for each reason", warned, refused)
+	if _, err := flood[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the oldest connection of the flood: got %v, want EOF", err)
+	}
+	if warned := log.count("refused"); warned > 2 { // the handshake limit and the handshake timeout
+		t.Errorf("got %d warnings, want one for each reason", warned)
 	}
 }

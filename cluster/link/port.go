@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 // Protocol identifies the use of a connection between two nodes. HTTP has no Protocol
@@ -31,11 +33,8 @@ var (
 	ErrRefused   = errors.New("the peer is not accepting connections for this protocol")
 )
 
-const (
-	handshakeTimeout       = 3 * time.Second   // for an accepted connection to identify itself
-	maxHandshakes          = 1024              // pending handshakes in total
-	maxHandshakesPerSource = maxHandshakes / 8 // so that one source cannot lock out all others
-)
+// handshakeTimeout is the time for an accepted connection to identify itself.
+const handshakeTimeout = 3 * time.Second
 
 // Port accepts connections from other nodes and dials them.
 type Port struct {
@@ -46,7 +45,7 @@ type Port struct {
 	listener   net.Listener
 	server     *http.Server
 	http       *chanListener
-	handshakes handshakeLimiter
+	handshakes pending.Set // apart from the public ports, so that a flood of those cannot split the cluster
 	refusalLog refusalLog
 
 	// ctx is cancelled by Close, which aborts pending dials and handshakes.
@@ -94,7 +93,7 @@ func ListenOn(network Network, address string, id *Identity, log *slog.Logger) (
 	}
 	p := &Port{
 		id: id, log: log, address: net.JoinHostPort(host, port), network: network, listener: listener,
-		ctx: ctx, stop: stop, handshakes: handshakeLimiter{perSource: map[netip.Prefix]int{}},
+		ctx: ctx, stop: stop,
 		listeners: map[Protocol]*chanListener{}, conns: map[*trackedConn]struct{}{}, served: map[net.Conn]struct{}{}, dialled: map[string]string{},
 	}
 	p.http = newChanListener(p.listener.Addr())

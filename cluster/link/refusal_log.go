@@ -10,6 +10,9 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 // Limits on warnings about refused connections. A misconfigured node retries several
@@ -22,7 +25,7 @@ const (
 )
 
 type refusal struct {
-	from   netip.Prefix
+	from   netip.Addr
 	reason string
 }
 
@@ -59,7 +62,7 @@ func (p *Port) logRefusal(c net.Conn, err error) {
 	reason := describeRefusal(err).Error()
 	reason = reason[:min(len(reason), maxReasonSize)]
 	level := slog.LevelDebug
-	if p.refusalLog.shouldWarn(refusal{sourceOf(c), reason}) {
+	if p.refusalLog.shouldWarn(refusal{fairshare.Subnet(pending.RemoteAddr(c)), reason}) {
 		level = slog.LevelWarn
 	}
 	host, _, splitErr := net.SplitHostPort(c.RemoteAddr().String()) // the port differs with every connection

@@ -13,9 +13,7 @@ import (
 func TestRefusalLogLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r refusalLog
-		host := func(i int) netip.Prefix {
-			return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 32)
-		}
+		host := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
 		count := func(hosts, reasons int) (warned int) {
 			for h := range hosts {
 				for reason := range reasons {

@@ -5,17 +5,20 @@ import (
 	"io"
 	"net"
 	"slices"
+
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 // conn is a connection whose first bytes have been read to detect its protocol. Read
 // returns them again. Only one goroutine at a time may read.
 type conn struct {
 	net.Conn
-	peeked  []byte    // read from Conn but not yet returned by Read
-	limiter *limiter  // nil inside TLS, where the connection below is the one counted
-	proxied *Proxied  // nil: there was no PROXY protocol header
-	turn    *turn     // nil unless the protocol is HTTP/2
-	media   io.Reader // reads Conn at less cost; nil unless the protocol is RTMP or RTMPS
+	peeked  []byte         // read from Conn but not yet returned by Read
+	limiter *limiter       // nil inside TLS, where the connection below is the one counted
+	pending *pending.Entry // nil inside TLS too
+	proxied *Proxied       // nil: there was no PROXY protocol header
+	turn    *turn          // nil unless the protocol is HTTP/2
+	media   io.Reader      // reads Conn at less cost; nil unless the protocol is RTMP or RTMPS
 }
 
 // unwrap returns the conn below any TLS layers, or nil if c is not from a port.
@@ -40,7 +43,20 @@ func (c *conn) RemoteAddr() net.Addr {
 	return c.Conn.RemoteAddr()
 }
 
+// Pending lets pending.Of find the connection's entry.
+func (c *conn) Pending() *pending.Entry {
+	if c.pending == nil {
+		return pending.Of(c.Conn)
+	}
+	return c.pending
+}
+
 func (c *conn) Close() error {
+	c.pending.Remove()
+	return c.closeSocket()
+}
+
+func (c *conn) closeSocket() error {
 	if c.limiter != nil {
 		c.limiter.release(c)
 	}
@@ -55,10 +71,12 @@ func (c *conn) Read(b []byte) (int, error) {
 		}
 		return n, nil
 	}
+	var from io.Reader = c.Conn
 	if c.media != nil {
-		return c.media.Read(b)
+		from = c.media
 	}
-	n, err := c.Conn.Read(b)
+	n, err := from.Read(b)
+	c.pending.Received(n)
 	if n > 0 && c.turn != nil {
 		c.turn.wait()
 	}

@@ -5,10 +5,12 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 // limiter caps the open connections of all ports. A connection is idle until
-// its protocol is known, and an HTTP connection also between requests.
+// it is admitted, and an HTTP connection also between requests.
 type limiter struct {
 	limit int
 
@@ -57,6 +59,7 @@ func (l *limiter) release(c *conn) {
 // ConnState is the [http.Server.ConnState] hook for servers on these ports. It
 // lets idle HTTP connections be closed to make room for new ones.
 func ConnState(c net.Conn, state http.ConnState) {
+	pending.Of(c).Admit() // the server has limits of its own
 	if c := unwrap(c); c != nil {
 		c.limiter.setIdle(c, state == http.StateNew || state == http.StateIdle)
 	}

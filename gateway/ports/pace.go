@@ -2,10 +2,12 @@ package ports
 
 import (
 	"hash/maphash"
-	"net"
+	"net/netip"
 	"runtime"
 	"runtime/metrics"
 	"sync"
+
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 )
 
 const (
@@ -39,12 +41,8 @@ func newPacer() *pacer {
 }
 
 // turnOf returns the turn that the connections of a source share.
-func (p *pacer) turnOf(a net.Addr) *turn {
-	source := sourcePrefix(a).Addr()
-	if tcp, ok := a.(*net.TCPAddr); ok && !source.IsValid() { // loopback
-		source = tcp.AddrPort().Addr()
-	}
-	return &p.turns[maphash.Comparable(p.seed, source)%uint64(len(p.turns))]
+func (p *pacer) turnOf(source netip.Addr) *turn {
+	return &p.turns[maphash.Comparable(p.seed, fairshare.Subnet(source))%uint64(len(p.turns))]
 }
 
 // wait lets the waiting goroutines run first, if there are many.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/rawio"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
@@ -28,7 +29,7 @@ type port struct {
 	stats   *counters
 	ln      net.Listener
 	addr    netip.AddrPort
-	pending *pendingSet
+	pending *pending.Set
 	limiter *limiter
 	pacer   *pacer
 
@@ -37,7 +38,7 @@ type port struct {
 	// ctx is canceled when the port closes.
 	ctx  context.Context //nolint:containedctx // it spans the lifetime of the port, not a call
 	stop context.CancelFunc
-	wg   sync.WaitGroup // the accept loop and one goroutine per pending connection
+	wg   sync.WaitGroup // the accept loop and one goroutine per unidentified connection
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool
@@ -46,8 +47,8 @@ type port struct {
 	tls       *tls.Config // NextProtos matches the listeners
 }
 
-func newPort(ln net.Listener, cfg *Config, stats *counters, limiter *limiter) *port {
-	p := &port{cfg: cfg, stats: stats, ln: ln, pending: newPendingSet(), limiter: limiter, pacer: newPacer()}
+func newPort(ln net.Listener, cfg *Config, stats *counters, limiter *limiter, unadmitted *pending.Set) *port {
+	p := &port{cfg: cfg, stats: stats, ln: ln, pending: unadmitted, limiter: limiter, pacer: newPacer()}
 	p.addr = ln.Addr().(*net.TCPAddr).AddrPort()
 	p.ctx, p.stop = context.WithCancel(context.Background()) //nolint:forbidigo // remove cancels it
 	return p
@@ -120,7 +121,6 @@ func (p *port) remove(l *listener) error {
 	p.mu.Unlock()
 	p.stop()
 	err := p.ln.Close()
-	p.pending.close()
 	p.wg.Wait()
 	return err
 }
@@ -151,22 +151,16 @@ func (p *port) accept() {
 // dispatches it.
 func (p *port) handle(raw net.Conn) {
 	c := &conn{Conn: raw, limiter: p.limiter}
+	c.pending = p.pending.Add(pending.RemoteAddr(raw), func(error) { _ = c.closeSocket() }) // its reader sees the error
+	c.pending.OnAdmit = func() { p.limiter.setIdle(c, false) }
 	if evicted := p.limiter.admit(c); evicted != nil {
 		p.stats.overLimit.Add(1)
 		if evicted == c {
 			return
 		}
 	}
-	source, isProxy := sourcePrefix(c.RemoteAddr()), p.isProxy(c)
-	if isProxy {
-		source = netip.Prefix{} // it connects for all its clients
-	}
-	entry := p.addPending(source, c)
-	if entry == nil {
-		return
-	}
 	p.wg.Go(func() {
-		if err := p.dispatch(c, entry, isProxy); err != nil {
+		if err := p.dispatch(c); err != nil {
 			_ = c.Close() // it was not delivered
 			p.stats.unknown.Add(1)
 			p.cfg.Log.Debug("connection closed before its protocol was identified", "err", err)
@@ -174,45 +168,30 @@ func (p *port) handle(raw net.Conn) {
 	})
 }
 
-// addPending adds a connection to the pending set, or closes it and returns nil.
-func (p *port) addPending(source netip.Prefix, c *conn) *pendingConn {
-	entry, overLimit := p.pending.add(source, c, time.Now())
-	if overLimit {
-		p.stats.overLimit.Add(1)
-	}
-	if entry == nil {
-		_ = c.Close() // it was not delivered
-	}
-	return entry
-}
-
-// dispatch delivers a connection to the listener for its protocol and removes it from
-// the pending set.
-func (p *port) dispatch(c *conn, entry *pendingConn, isProxy bool) error {
-	defer p.pending.release(entry)
+// dispatch delivers a connection to the listener for its protocol.
+func (p *port) dispatch(c *conn) error {
+	keep := context.AfterFunc(p.ctx, func() { _ = c.Close() }) // its reader sees the error
+	defer keep()
 	if err := c.SetDeadline(time.Now().Add(p.cfg.Patience)); err != nil {
 		return err
 	}
-	if isProxy {
+	if p.isProxy(c) {
 		if err := c.readProxyHeader(); err != nil {
 			p.warnOfInvalidHeader(c, err)
 			return err
 		}
-		// From here on the connection counts against the client's address.
-		p.pending.release(entry)
-		if entry = p.addPending(sourcePrefix(c.RemoteAddr()), c); entry == nil {
-			return nil
-		}
-		defer p.pending.release(entry)
+		c.pending.Move(pending.RemoteAddr(c))
 	}
 	found, l, err := p.identify(c)
 	if err != nil {
 		return err
 	}
-	if !p.pending.markIdentified(entry) {
+	if !keep() || !c.pending.IsPending() {
 		return net.ErrClosed
 	}
-	p.limiter.setIdle(c, false)
+	if p.cfg.Pending == nil {
+		c.pending.Admit()
+	}
 	if err := l.deliver(found); err != nil {
 		return err
 	}
@@ -254,7 +233,7 @@ func (p *port) identify(c *conn) (net.Conn, *listener, error) {
 		return nil, nil, errUnknownProtocol
 	}
 	if isHTTP2(found) {
-		c.turn = p.pacer.turnOf(c.RemoteAddr())
+		c.turn = p.pacer.turnOf(pending.RemoteAddr(c))
 	}
 	if proto == RTMP || proto == RTMPS {
 		c.media = rawio.Reader(c.Conn)

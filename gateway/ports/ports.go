@@ -7,13 +7,14 @@
 // first decrypted bytes. A connection from a configured proxy begins with a PROXY
 // protocol header, which is read first.
 //
-// Each port has one goroutine that accepts, and one for each pending connection, whose
-// protocol is not known yet. Pending connections are limited in number and in time, and
-// all connections together stay below the limit on open files. The lock order is
-// Ports.mu, port.mu, pendingSet.mu, limiter.mu.
+// Each port has one goroutine that accepts, and one for each connection whose protocol is
+// not known yet. Connections are limited in number, size and time until their clients are
+// admitted, and all together stay below the limit on open files. The lock order is
+// Ports.mu, port.mu, limiter.mu.
 package ports
 
 import (
+	"cmp"
 	"container/list"
 	"crypto/tls"
 	"errors"
@@ -29,6 +30,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 // Protocol identifies the application protocol of a connection.
@@ -66,6 +68,10 @@ type Config struct {
 	Proxies interface{ Contains(netip.Addr) bool }
 	Log     *slog.Logger
 
+	// Pending is for the servers of this module, which admit each connection themselves. If
+	// it is nil, a connection is admitted once its protocol is known.
+	Pending *pending.Set
+
 	// Env is for the tests of this module. Leave it nil.
 	Env *env.Env
 }
@@ -75,6 +81,7 @@ type Ports struct {
 	cfg     Config
 	stats   counters
 	limiter limiter
+	pending *pending.Set
 
 	mu   sync.Mutex // guards open
 	open []*port
@@ -98,7 +105,10 @@ func New(cfg Config) *Ports {
 	if cfg.Patience == 0 {
 		cfg.Patience = 10 * time.Second
 	}
-	return &Ports{cfg: cfg, limiter: limiter{limit: connectionLimit(), open: map[*conn]*list.Element{}}}
+	return &Ports{
+		cfg: cfg, pending: cmp.Or(cfg.Pending, new(pending.Set)),
+		limiter: limiter{limit: connectionLimit(), open: map[*conn]*list.Element{}},
+	}
 }
 
 // Listen returns a listener for the connections of one protocol to an address. Port 0
@@ -127,7 +137,7 @@ func (s *Ports) Listen(proto Protocol, address string) (net.Listener, error) {
 	if err != nil {
 		return nil, s.explain(err, resolved.AddrPort())
 	}
-	p := newPort(ln, &s.cfg, &s.stats, &s.limiter)
+	p := newPort(ln, &s.cfg, &s.stats, &s.limiter, s.pending)
 	s.open = append(s.open, p)
 	return p.add(proto)
 }
@@ -162,7 +172,7 @@ func Same(a, b netip.AddrPort) bool {
 
 // Stats returns the connection counters.
 func (s *Ports) Stats() Stats {
-	stats := Stats{Taken: map[string]uint64{}, Unknown: s.stats.unknown.Load(), Crowded: s.stats.overLimit.Load()}
+	stats := Stats{Taken: map[string]uint64{}, Unknown: s.stats.unknown.Load(), Crowded: s.stats.overLimit.Load() + s.pending.Crowded()}
 	for p := range protocols {
 		stats.Taken[p.String()] = s.stats.accepted[p].Load()
 	}

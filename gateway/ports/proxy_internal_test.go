@@ -2,16 +2,18 @@ package ports
 
 import (
 	"bytes"
-	"container/list"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 // readerConn is a connection that can only be read.
@@ -47,30 +49,41 @@ func FuzzProxyHeader(f *testing.F) {
 	})
 }
 
+// fakeConn is a connection with a given remote address.
+type fakeConn struct {
+	net.Conn
+	at string
+}
+
+func (c *fakeConn) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.at))
+}
+
 // TestProxyIsNotCountedByAddress checks that pending connections count against clients, and time out.
 func TestProxyIsNotCountedByAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &port{
-			cfg:   &Config{Patience: time.Second, Proxies: netip.MustParsePrefix("10.0.0.0/8"), Log: slog.New(slog.DiscardHandler)},
-			stats: &counters{}, pending: newPendingSet(), limiter: &limiter{limit: maxPending, open: map[*conn]*list.Element{}},
-		}
-		var proxies []net.Conn
-		for range maxPendingPerSource + 1 {
+		s := New(Config{Patience: time.Second, Proxies: netip.MustParsePrefix("10.0.0.0/8"), Log: slog.New(slog.DiscardHandler)})
+		s.limiter.limit = math.MaxInt
+		p := &port{cfg: &s.cfg, stats: &s.stats, pending: s.pending, limiter: &s.limiter, ctx: t.Context()}
+		connect := func(client string) net.Conn {
 			proxy, node := net.Pipe()
-			proxies = append(proxies, proxy)
 			p.handle(&fakeConn{Conn: node, at: "10.0.0.1:1000"})
-		}
-		if got := p.stats.overLimit.Load(); got != 0 {
-			t.Errorf("%d connections of the proxy were refused, want 0", got)
-		}
-		for _, proxy := range proxies {
-			if _, err := io.WriteString(proxy, "PROXY TCP4 192.0.2.1 192.0.2.2 4711 443\r\n"); err != nil {
+			if _, err := io.WriteString(proxy, "PROXY TCP4 "+client+" 192.0.2.2 4711 443\r\n"); err != nil {
 				t.Fatal(err)
 			}
+			return proxy
+		}
+		oldest := connect("198.51.100.1")
+		synctest.Wait()
+		for range pending.MaxConnections {
+			connect("192.0.2.1")
+		}
+		if _, err := oldest.Write([]byte{0}); err != nil {
+			t.Errorf("another client of the proxy was dropped: %v", err)
 		}
 		p.wg.Wait()
-		if got := p.stats.overLimit.Load(); got != 1 || p.pending.conns.Len() != 0 || len(p.pending.perSource) != 0 {
-			t.Errorf("%d connections of one client were refused, want 1; %d remain pending", got, p.pending.conns.Len())
+		if got := s.Stats().Crowded; got != 1 || p.pending.Len() != 0 {
+			t.Errorf("%d connections of one client were dropped, want 1; %d remain pending", got, p.pending.Len())
 		}
 	})
 }

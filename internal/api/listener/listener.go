@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/inflight"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
@@ -36,6 +37,7 @@ type Config struct {
 	IdleTimeout   time.Duration // 0 for the default
 
 	InFlight *inflight.Budget // counts the public connections
+	Pending  *pending.Set     // counts them before that, and those of all other users of Ports
 
 	Log *slog.Logger
 	Env *env.Env
@@ -56,7 +58,7 @@ type HTTP struct {
 
 // Listen opens the listeners. The caller closes them with ShutdownPublic and ShutdownAdmin.
 func Listen(cfg Config) (*HTTP, error) {
-	shared := ports.Config{Log: cfg.Log, Env: cfg.Env}
+	shared := ports.Config{Pending: cfg.Pending, Log: cfg.Log, Env: cfg.Env}
 	if cfg.ProxyProtocol {
 		shared.Proxies = cfg.Proxies
 	}
@@ -242,6 +244,6 @@ func (h *HTTP) Collect(out metrics.Sink) {
 	s := h.Ports.Stats()
 	metrics.CounterBy(out, "sluice_connections_total", "Accepted TCP connections, by protocol.", "protocol", s.Taken)
 	metrics.CounterBy(out, "sluice_connections_refused_total",
-		"TCP connections closed before their protocol was known: unknown for an unknown protocol or a timeout, crowded for a connection limit.",
+		"Connections closed before their clients were admitted: unknown for an unknown protocol or a timeout, crowded for a connection limit.",
 		"cause", map[string]uint64{"unknown": s.Unknown, "crowded": s.Crowded})
 }

@@ -3,6 +3,7 @@ package rtmp
 import (
 	"bufio"
 	"encoding/binary"
+	"io"
 	"net"
 	"slices"
 	"time"
@@ -14,6 +15,8 @@ const (
 	// setupTimeout and maxSetupSize limit what precedes the response to the publish command.
 	setupTimeout = 10 * time.Second
 	maxSetupSize = 64 << 10
+	// setupBufferSize is the most that is read at once until then.
+	setupBufferSize = 4 << 10
 	// closeTimeout limits the delivery of the last messages.
 	closeTimeout = time.Second
 	// bufferSize is the most that is read or written at once.
@@ -42,10 +45,26 @@ type conn struct {
 	sendErr   error // of the first failed write, which may have ended inside a message
 }
 
-func newConn(socket net.Conn) *conn {
-	c := &conn{socket: socket, sending: make(chan struct{}, 1), chunkSize: defaultChunkSize}
-	c.chunks = chunkReader{in: bufio.NewReaderSize(c, bufferSize), size: defaultChunkSize, streams: map[int]*chunkStream{}, report: func(int) {}}
+func newConn(socket net.Conn) *conn { return newConnWithBuffer(socket, bufferSize) }
+
+// newSetupConn returns the connection of a client that is not accepted yet.
+func newSetupConn(socket net.Conn) *conn {
+	c := newConnWithBuffer(socket, setupBufferSize)
+	c.setup = true
 	return c
+}
+
+func newConnWithBuffer(socket net.Conn, size int) *conn {
+	c := &conn{socket: socket, sending: make(chan struct{}, 1), chunkSize: defaultChunkSize}
+	c.chunks = chunkReader{in: bufio.NewReaderSize(c, size), size: defaultChunkSize, streams: map[int]*chunkStream{}, report: func(int) {}}
+	return c
+}
+
+// endSetup lets the client send media.
+func (c *conn) endSetup() {
+	c.setup, c.chunks.accepted = false, true
+	unread := io.LimitReader(c.chunks.in, int64(c.chunks.in.Buffered()))
+	c.chunks.in = bufio.NewReaderSize(io.MultiReader(unread, c), bufferSize)
 }
 
 // Read counts the bytes that the chunk reader takes from the socket.

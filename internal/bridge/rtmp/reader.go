@@ -46,9 +46,14 @@ var errFrameSize = malformed("a frame is larger than %d MiB", bridge.MaxFrameSiz
 
 func (r *reader) Close() error { return r.conn.socket.Close() }
 
+// connectionSize is the bytes that a connection holds between frames: its read buffer, and as
+// much again for its chunk streams and the records of TLS.
+const connectionSize = 2 * bufferSize
+
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) {
 	r.conn.chunks.report = report
+	report(connectionSize)
 	for _, s := range r.conn.chunks.streams {
 		report(s.start.Cap())
 	}

@@ -148,11 +148,11 @@ func TestIncompleteFrameLeavesNoGarbage(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	_, err := readAll(r)
 	runtime.ReadMemStats(&after)
-	if allocated := int(after.TotalAlloc - before.TotalAlloc); !errors.Is(err, io.EOF) || reported != bridge.MaxFrameSize || allocated > reported*11/10 {
-		t.Errorf("got %v with %d bytes allocated and %d reported, want the end and %d", err, allocated, reported, bridge.MaxFrameSize)
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); !errors.Is(err, io.EOF) || reported != connectionSize+bridge.MaxFrameSize || allocated > reported*11/10 {
+		t.Errorf("got %v with %d bytes allocated and %d reported, want the end and %d", err, allocated, reported, connectionSize+bridge.MaxFrameSize)
 	}
-	if r.(bridge.Releaser).Release(); held != 0 {
-		t.Errorf("got %d bytes held after Release, want 0", held)
+	if r.(bridge.Releaser).Release(); held != connectionSize {
+		t.Errorf("got %d bytes held after Release, want only the %d of the connection", held, connectionSize)
 	}
 }
 

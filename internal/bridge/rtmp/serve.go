@@ -4,10 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"net/http"
 	"sync"
 
-	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -24,14 +22,12 @@ func Serve(ctx context.Context, l net.Listener, handle func(bridge.Encoder), log
 			return
 		}
 		clients.Go(func() {
-			ports.ConnState(c, http.StateNew) // until it has asked, it makes way for new connections
 			keep := context.AfterFunc(ctx, func() { _ = c.Close() })
 			e, err := Handshake(c)
 			if keep(); err != nil {
 				log.Debug("RTMP handshake failed", "err", err)
 				return
 			}
-			ports.ConnState(c, http.StateActive)
 			handle(e)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -26,7 +27,7 @@ var errPlay = errors.New("the client asked to play, but RTMP is only for publish
 // Handshake serves a client up to its publish command, for at most 10 s and 64 KiB. It closes c
 // if it fails.
 func Handshake(c net.Conn) (bridge.Encoder, error) {
-	e := &encoder{conn: newConn(c), request: bridge.Request{Protocol: bridge.RTMP}}
+	e := &encoder{conn: newSetupConn(c), request: bridge.Request{Protocol: bridge.RTMP}}
 	if remote, err := netip.ParseAddrPort(c.RemoteAddr().String()); err == nil {
 		e.request.Remote = remote.Addr().Unmap()
 	}
@@ -47,7 +48,6 @@ type encoder struct {
 }
 
 func (e *encoder) awaitPublish() error {
-	e.conn.setup = true
 	if err := e.conn.socket.SetDeadline(time.Now().Add(setupTimeout)); err != nil {
 		return err
 	}
@@ -110,8 +110,12 @@ func (e *encoder) connect(cmd command) error {
 
 func (e *encoder) Request() bridge.Request { return e.request }
 
+// Pending lets pending.Of find the connection's entry.
+func (e *encoder) Pending() *pending.Entry { return pending.Of(e.conn.socket) }
+
 func (e *encoder) Accept() (bridge.Reader, error) {
-	e.conn.setup, e.conn.chunks.accepted = false, true
+	e.Pending().Admit()
+	e.conn.endSetup()
 	err := e.conn.send(eventMessage(eventStreamBegin, e.stream), statusMessage(e.stream, "status", codeStart, "Publishing."))
 	if err != nil {
 		_ = e.conn.socket.Close() // err is the cause

@@ -19,8 +19,8 @@ import (
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
 	"github.com/bluenviron/gortsplib/v5/pkg/headers"
 
-	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -54,9 +54,9 @@ func newConn(s *Server, nc net.Conn) *conn {
 }
 
 func (c *conn) serve(ctx context.Context) {
-	defer c.server.pending.remove(c)
+	ctx, cancel := pending.Of(c.Conn).Context(ctx)
+	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	ports.ConnState(c.Conn, http.StateIdle)
 	var sender sync.WaitGroup
 	cause := c.answer(ctx, sync.OnceFunc(func() { sender.Go(func() { c.viewer.send(c.write) }) }))
 	if c.viewer != nil {
@@ -161,8 +161,7 @@ func (c *conn) describe(ctx context.Context, req request) response {
 		return c.refusal(r, err)
 	}
 	c.viewer = v
-	c.server.pending.remove(c)
-	ports.ConnState(c.Conn, http.StateActive)
+	pending.Of(c.Conn).Admit()
 	if err := v.awaitTracks(c.server.Rooms); err != nil {
 		return c.refusal(r, err)
 	}

@@ -2,22 +2,9 @@ package rtspout
 
 import (
 	"bufio"
-	"net/netip"
 	"strings"
 	"testing"
 )
-
-func TestPendingEvictsLargestSubnet(t *testing.T) {
-	var s pendingSet
-	first := &conn{remote: netip.MustParseAddr("192.0.2.1")}
-	s.add(first)
-	for range 2 * maxPending {
-		s.add(&conn{remote: netip.MustParseAddr("198.51.100.1")})
-	}
-	if len(s.conns) != maxPending || s.conns[0] != first {
-		t.Errorf("got %d connections, the oldest from %v, want %d and %v", len(s.conns), s.conns[0].remote, maxPending, first.remote)
-	}
-}
 
 func FuzzRequest(f *testing.F) {
 	f.Add("DESCRIBE rtsp://host/room?token=a RTSP/1.0\r\nCSeq: 1\r\nAuthorization: Basic YTpi\r\nContent-Length: 1\r\n\r\nx")

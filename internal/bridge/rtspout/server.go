@@ -21,8 +21,6 @@ type Server struct {
 	Stages   *admit.Stages
 	Rooms    *sfu.Rooms
 	Sessions *session.Table
-
-	pending pendingSet
 }
 
 // Serve accepts connections until l is closed. It then closes them and waits for their goroutines.
@@ -37,9 +35,6 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 			return
 		}
 		c := newConn(s, nc)
-		if evicted := s.pending.add(c); evicted != nil {
-			_ = evicted.Close()
-		}
 		conns.Go(func() { c.serve(ctx) })
 	}
 }

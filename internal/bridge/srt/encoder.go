@@ -10,6 +10,7 @@ import (
 	"github.com/datarhei/gosrt/crypto"
 	"github.com/datarhei/gosrt/packet"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 )
@@ -22,6 +23,7 @@ type encoder struct {
 	handshake packet.CIFHandshake
 	valid     bool // all of the handshake was parsed
 	request   bridge.Request
+	pending   *pending.Entry
 	keys      crypto.Crypto // nil without encryption
 
 	// listener.mu guards these.
@@ -31,7 +33,7 @@ type encoder struct {
 
 func (e *encoder) serve(handle func(bridge.Encoder)) {
 	l := e.listener
-	defer l.remove(e, time.Now())
+	defer l.remove(e)
 	if code, reason := e.check(); code != 0 {
 		if count := l.config.WrongPassphrase; code == rejectBadSecret && count != nil && count(e.remote.Addr().Unmap()) {
 			code = rejectStatus + http.StatusTooManyRequests
@@ -86,7 +88,11 @@ func (e *encoder) check() (code packet.HandshakeType, reason string) {
 
 func (e *encoder) Request() bridge.Request { return e.request }
 
+// Pending lets pending.Of find the caller's entry.
+func (e *encoder) Pending() *pending.Entry { return e.pending }
+
 func (e *encoder) Accept() (bridge.Reader, error) {
+	e.pending.Admit()
 	l, h := e.listener, e.handshake
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,7 +106,6 @@ func (e *encoder) Accept() (bridge.Reader, error) {
 	r := newReceiver(e.peer, h.InitialPacketSequenceNumber.Val(), latency)
 	r.keys, r.passphrase = e.keys, l.config.Passphrase
 	l.receivers[socketKey{e.remote, e.localID}] = r
-	l.countPending(e, -1)
 	h.SRTSocketId, h.SRTHS = e.localID, liveMode(latency)
 	h.MaxTransmissionUnitSize, h.MaxFlowWindowSize = min(h.MaxTransmissionUnitSize, mtu), windowSize
 	e.respond(h)

@@ -14,19 +14,15 @@ import (
 	"github.com/datarhei/gosrt/packet"
 	"golang.org/x/time/rate"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 )
 
-const (
-	// Limits of callers that await a decision, or were refused less than lingerTime ago.
-	maxPending          = 512
-	maxPendingPerSubnet = 64
-	// lingerTime is how long a finished caller is remembered, so that a repetition of its
-	// handshake is not taken for a new request.
-	lingerTime = time.Second
-)
+// lingerTime is how long a finished caller is remembered, so that a repetition of its
+// handshake is not taken for a new request.
+const lingerTime = time.Second
 
 // Config configures a Listener.
 type Config struct {
@@ -38,7 +34,10 @@ type Config struct {
 	// WrongPassphrase counts a caller's failure, and reports whether its address has had too many.
 	// It may be nil.
 	WrongPassphrase func(from netip.Addr) (limited bool)
-	Log             *slog.Logger // may be nil
+	// Pending counts the callers that await a decision, or were refused less than lingerTime ago.
+	// If it is nil, the listener has a set of its own.
+	Pending *pending.Set
+	Log     *slog.Logger // may be nil
 }
 
 // Listener accepts encoders on a UDP port.
@@ -52,11 +51,9 @@ type Listener struct {
 	handlers    sync.WaitGroup
 	closed      chan struct{}
 
-	mu           sync.Mutex              // guards the fields below, the responses of encoders, and closing closed
-	encoders     map[socketKey]*encoder  // by the caller's socket ID
-	receivers    map[socketKey]*receiver // by the local socket ID
-	pending      map[netip.Addr]int      // by subnet
-	pendingTotal int
+	mu        sync.Mutex              // guards the fields below, the responses of encoders, and closing closed
+	encoders  map[socketKey]*encoder  // by the caller's socket ID
+	receivers map[socketKey]*receiver // by the local socket ID
 }
 
 type socketKey struct {
@@ -83,6 +80,7 @@ func Listen(c Config) (*Listener, error) {
 
 func newListener(socket udp.Socket, c Config) (*Listener, error) {
 	c.Latency, c.Log = cmp.Or(c.Latency, defaultLatency), cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	c.Pending = cmp.Or(c.Pending, new(pending.Set))
 	cookies, err := srtnet.NewSYNCookie(c.Address, nil)
 	if err != nil {
 		return nil, err
@@ -94,7 +92,7 @@ func newListener(socket udp.Socket, c Config) (*Listener, error) {
 	}
 	return &Listener{
 		config: c, socket: conn, cookies: cookies, derivations: ratelimit.NewFailures(), logLimit: rate.NewLimiter(1, 10), closed: make(chan struct{}),
-		encoders: map[socketKey]*encoder{}, receivers: map[socketKey]*receiver{}, pending: map[netip.Addr]int{},
+		encoders: map[socketKey]*encoder{}, receivers: map[socketKey]*receiver{},
 	}, nil
 }
 
@@ -162,64 +160,39 @@ func (l *Listener) handshake(p packet.Packet, from netip.AddrPort, local netip.A
 		return nil
 	}
 	e := &encoder{listener: l, peer: to, remote: from, handshake: h, valid: valid}
-	added, full := l.add(e)
-	if full {
-		e.rejectAndLog(rejectBacklog, "too many callers are connecting")
-	}
-	if !added {
+	if !l.add(e) {
 		return nil
 	}
+	e.pending = l.config.Pending.Add(from.Addr(), func(reason error) { e.rejectAndLog(rejectBacklog, reason.Error()) })
 	return e
 }
 
-// add stores an encoder as pending. If it is already known, add repeats the response, if any.
-func (l *Listener) add(e *encoder) (added, full bool) {
+// add stores an encoder and reports whether it is new. Otherwise it repeats the response, if any.
+func (l *Listener) add(e *encoder) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	key, subnet := socketKey{e.remote, e.peer.id}, ratelimit.Subnet(e.remote.Addr())
+	key := socketKey{e.remote, e.peer.id}
 	if known := l.encoders[key]; known != nil {
 		if known.response != nil {
 			known.peer.control(packet.CTRLTYPE_HANDSHAKE, 0, known.response)
 		}
-		return false, false
-	}
-	if l.pendingTotal >= maxPending || l.pending[subnet] >= maxPendingPerSubnet {
-		return false, true
+		return false
 	}
 	l.encoders[key] = e
-	l.countPending(e, 1)
-	return true, false
+	return true
 }
 
-// remove forgets an encoder after lingerTime. Callers that were refused before they could repeat
-// their handshake may fill only half of the places, so that they cannot keep others out.
-func (l *Listener) remove(e *encoder, asked time.Time) {
-	linger := lingerTime
-	l.mu.Lock()
-	crowded := l.pendingTotal > maxPending/2 || l.pending[ratelimit.Subnet(e.remote.Addr())] > maxPendingPerSubnet/2
-	if e.localID == 0 && crowded && time.Since(asked) < lingerTime/5 {
-		linger = 0
-	}
-	l.mu.Unlock()
+// remove forgets an encoder after lingerTime, or when it makes room for another.
+func (l *Listener) remove(e *encoder) {
 	select {
-	case <-time.After(linger):
+	case <-time.After(lingerTime):
+	case <-e.pending.Dropped():
 	case <-l.closed:
 	}
+	e.pending.Remove()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.encoders, socketKey{e.remote, e.peer.id})
-	if e.localID == 0 {
-		l.countPending(e, -1)
-	}
-}
-
-// countPending requires l.mu.
-func (l *Listener) countPending(e *encoder, change int) {
-	subnet := ratelimit.Subnet(e.remote.Addr())
-	l.pendingTotal += change
-	if l.pending[subnet] += change; l.pending[subnet] == 0 {
-		delete(l.pending, subnet)
-	}
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/datarhei/gosrt/packet"
 
+	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -87,7 +88,7 @@ func (s *simulation) wantEmpty() {
 	l := s.listener
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := len(l.encoders) + len(l.receivers) + len(l.pending) + l.pendingTotal; n != 0 {
+	if n := len(l.encoders) + len(l.receivers) + l.config.Pending.Len(); n != 0 {
 		s.Errorf("got %d entries, want none", n)
 	}
 }
@@ -153,40 +154,31 @@ func TestWrongPassphrasesAreLimited(t *testing.T) {
 	})
 }
 
-func TestPendingLimits(t *testing.T) {
+func TestPendingCallersGiveWay(t *testing.T) {
 	simulate(t, 1, Config{}, func(s *simulation) {
-		var requests atomic.Int32
-		serve(s, s.listener, func(bridge.Encoder) { requests.Add(1); time.Sleep(3 * time.Second) })
+		serve(s, s.listener, func(e bridge.Encoder) {
+			time.Sleep(2 * time.Second)
+			e.Refuse(409, "")
+		})
 		var callers sync.WaitGroup
-		for host := 1; host <= maxPending/maxPendingPerSubnet+1; host++ {
-			for range maxPendingPerSubnet + 5 {
-				callers.Go(func() { _, _ = s.dialFrom(byte(host), plain) })
-			}
-			time.Sleep(90 * time.Millisecond)
-			if got, want := int(requests.Load()), min(host*maxPendingPerSubnet, maxPending); got != want {
-				s.Errorf("%d hosts: got %d requests, want %d", host, got, want)
-			}
+		for host, code := range map[byte]string{1: "1409", 2: "1005"} {
+			callers.Go(func() {
+				if _, err := s.dialFrom(host, plain); !strings.HasSuffix(fmt.Sprint(err), code) {
+					s.Errorf("host %d: got %v, want the code %s", host, err, code)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		var flood []*pending.Entry
+		for range pending.MaxConnections - 1 {
+			flood = append(flood, s.listener.config.Pending.Add(netip.MustParseAddr("127.0.0.2"), func(error) {}))
 		}
 		callers.Wait()
-		if got := s.log.Count("too many"); got != 10 {
-			s.Errorf("got %d log lines, want 10", got)
+		for _, e := range flood {
+			e.Remove()
 		}
-		time.Sleep(lingerTime)
+		time.Sleep(2 * lingerTime)
 		s.wantEmpty()
-	})
-}
-
-func TestRefusedCallersLeaveRoom(t *testing.T) {
-	simulate(t, 1, Config{}, func(s *simulation) {
-		serve(s, s.listener, func(e bridge.Encoder) { e.Refuse(401, "") })
-		var callers sync.WaitGroup
-		for range 2 * maxPendingPerSubnet {
-			callers.Go(func() { _, _ = s.dial(plain) })
-			time.Sleep(time.Millisecond)
-		}
-		if callers.Wait(); s.log.Count("too many") > 0 {
-			s.Error("refused callers kept another one out")
-		}
 	})
 }
 

@@ -20,6 +20,12 @@ const (
 	minNAKInterval = 20 * time.Millisecond
 	// maxNAKRanges keeps a NAK within any MTU.
 	maxNAKRanges = 128
+
+	// packetSize is the bytes of a packet in memory, with its parsed header.
+	packetSize = mtu + 200
+	// connectionSize is the bytes of a connection without packets: the slots of its two queues,
+	// the times of its ACKs, and its goroutine.
+	connectionSize = 2*queueSize*16 + 16<<10
 )
 
 // receiver decrypts, orders and acknowledges the packets of a connection, and requests lost ones.
@@ -40,7 +46,7 @@ type receiver struct {
 	clock     time.Duration
 	next      uint32 // the sequence number of window[0]
 	window    []slot
-	reported  int // bytes of window
+	reported  int // bytes of the connection and its packets
 	needsACK  bool
 	ackNumber uint32
 	ackTimes  [ackHistory]time.Time // by ACK number
@@ -100,7 +106,7 @@ func (r *receiver) run() {
 			r.deliver()
 			r.acknowledge()
 			r.repeatNAK()
-			r.account(&r.reported, len(r.window)*mtu)
+			r.account(&r.reported, connectionSize+(len(r.in)+len(r.window)+len(r.out))*packetSize)
 		case p := <-r.in:
 			switch h := p.Header(); {
 			case !h.IsControlPacket:

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 )
 
 // maxKeys limits the keys in one generation of buckets.
@@ -14,13 +16,7 @@ const maxKeys = 8192
 
 // Subnet returns the part of an address that identifies one subscriber: all of an
 // IPv4 address, and the /64 prefix of an IPv6 address.
-func Subnet(addr netip.Addr) netip.Addr {
-	addr = addr.Unmap().WithZone("")
-	if !addr.Is6() || addr.IsLoopback() {
-		return addr
-	}
-	return netip.PrefixFrom(addr, 64).Masked().Addr()
-}
+func Subnet(addr netip.Addr) netip.Addr { return fairshare.Subnet(addr) }
 
 // buckets has one token bucket per key.
 //

@@ -9,16 +9,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
 const (
 	// unboundTimeout is how long a connection may stay open before it delivers a check
 	// with the credentials of a session.
 	unboundTimeout = 10 * time.Second
-	// MaxUnbound limits the connections that belong to no session yet, and
-	// maxUnboundPerAddr those from one address.
-	MaxUnbound        = 1024
-	maxUnboundPerAddr = 64
 	// idleTimeout closes a connection that receives nothing. An active peer sends
 	// consent checks (RFC 7675).
 	idleTimeout = 45 * time.Second
@@ -194,13 +192,11 @@ type TCPServer struct {
 
 	mux     *Mux
 	serving sync.WaitGroup
+	unbound pending.Set // the connections without a session that their listener does not count
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
 	conns  map[*tcpConn]struct{}
-	// The number of connections that belong to no session yet, in total and by address.
-	unbound int
-	from    map[netip.Addr]int
 }
 
 // NewTCPServer returns a server that passes the datagrams of its connections to m.
@@ -213,33 +209,19 @@ func (t *TCPServer) Len() int {
 	return len(t.conns)
 }
 
-// add registers an unbound connection. It reports false if the server is closed or a
-// limit is reached.
-func (t *TCPServer) add(c *tcpConn, from netip.Addr) bool {
+// add registers a connection. It reports false if the server is closed.
+func (t *TCPServer) add(c *tcpConn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || t.unbound >= MaxUnbound || t.from[from] >= maxUnboundPerAddr && !from.IsLoopback() {
+	if t.closed {
 		return false
 	}
 	if t.conns == nil {
-		t.conns, t.from = make(map[*tcpConn]struct{}), make(map[netip.Addr]int)
+		t.conns = make(map[*tcpConn]struct{})
 	}
 	t.conns[c] = struct{}{}
-	t.unbound++
-	t.from[from]++
 	t.serving.Add(1)
 	return true
-}
-
-// releaseUnbound stops counting a connection as unbound, because it has been bound or
-// closed.
-func (t *TCPServer) releaseUnbound(from netip.Addr) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.unbound--
-	if t.from[from]--; t.from[from] == 0 {
-		delete(t.from, from)
-	}
 }
 
 func (t *TCPServer) remove(c *tcpConn) {
@@ -268,19 +250,20 @@ func (t *TCPServer) Serve(c net.Conn) {
 	if addr, ok := c.RemoteAddr().(*net.TCPAddr); ok {
 		peer = netip.AddrPortFrom(addr.AddrPort().Addr().Unmap(), addr.AddrPort().Port())
 	}
+	tuneTCP(c)
+	if !pending.Of(c).IsPending() {
+		c = t.unbound.Track(c, nil)
+	}
 	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1)}
-	if !peer.IsValid() || !t.add(conn, peer.Addr()) {
+	if !peer.IsValid() || !t.add(conn) {
 		_ = c.Close() // nothing was sent yet
 		return
 	}
 	defer t.remove(conn)
-	release := sync.OnceFunc(func() { t.releaseUnbound(peer.Addr()) })
-	defer release()
-	tuneTCP(c)
 	var writing sync.WaitGroup
 	writing.Go(conn.write)
 	path := OpenPath(t.mux, &PathConfig{Peer: peer, Transport: TransportTCP, Writer: conn, Ended: conn.end})
-	err := conn.read(path, release, t.UnboundTimeout)
+	err := conn.read(path, pending.Of(c).Admit, t.UnboundTimeout)
 	path.Close()
 	conn.end()
 	writing.Wait()
