@@ -48,7 +48,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 		return err
 	}
 	g.node, err = node.Open(ctx, node.Config{
-		ID: id, Dir: cfg.Data, URL: cfg.NodeURL, Region: cfg.Region, Log: g.log, Env: cfg.Env,
+		ID: id, Dir: cfg.Data, URL: cfg.NodeURL, Region: cfg.Region, Memory: g.memory, Log: g.log, Env: cfg.Env,
 		Listen: unlessOff(cfg.Cluster), Join: cfg.Join, Expect: cfg.BootstrapExpect, Identity: cfg.identity(),
 	})
 	if err != nil {
@@ -69,6 +69,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 // openHTTP opens the HTTP listeners. Their address is the default for media and TURN.
 func (g *Gateway) openHTTP(context.Context) (err error) {
 	cfg := &g.cfg
+	g.pending.Charge(g.memory)
 	g.inFlight = inflight.New(int64(cfg.HTTPMemory), g.memory)
 	g.http, err = listener.Listen(listener.Config{
 		Address: cfg.HTTP, RedirectAddress: cfg.HTTPRedirect, AdminAddress: unlessOff(cfg.Admin),

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
@@ -104,6 +105,9 @@ func ListenOn(network Network, address string, id *Identity, log *slog.Logger) (
 	}
 	return p, nil
 }
+
+// Charge is for a gateway, which charges the handshakes in progress to its ledger.
+func (p *Port) Charge(l *memory.Ledger) { p.handshakes.Charge(l) }
 
 // Address returns the HOST:PORT passed to Listen, with port 0 replaced by the chosen
 // port.

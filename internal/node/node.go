@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 )
 
@@ -34,8 +35,9 @@ type Config struct {
 	Expect   int
 	Identity link.IdentityConfig
 
-	Log *slog.Logger
-	Env *env.Env
+	Memory *memory.Ledger // may be nil
+	Log    *slog.Logger
+	Env    *env.Env
 }
 
 // Node is the local node. It is safe for concurrent use.
@@ -64,6 +66,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		if n.port, err = listen(cfg); err != nil {
 			return nil, err
 		}
+		n.port.Charge(cfg.Memory)
 		registry.Port, registry.Join, registry.Expect = n.port, cfg.Join, cfg.Expect
 		registry.Load, registry.Handler = n.Load, http.HandlerFunc(n.servePeer)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 const (
@@ -31,8 +32,9 @@ const (
 
 // The reasons for which a connection is dropped.
 var (
-	ErrCrowded = errors.New("too many connections await admission, and this address has the most")
+	errCrowded = errors.New("too many connections await admission, and this address has the most")
 	errInput   = errors.New("the client has sent 128 KiB without being admitted")
+	errMemory  = errors.New("the node is short of memory, and this address holds the most")
 	errAge     = errors.New("the client was not admitted within 30 s")
 )
 
@@ -41,7 +43,8 @@ var (
 type Set struct {
 	crowded atomic.Uint64
 
-	mu      sync.Mutex                // guards the fields below and those of the entries
+	mu      sync.Mutex // guards the fields below and those of the entries; taken before the ledger's
+	ledger  *memory.Ledger
 	subnets map[netip.Addr]*list.List // of *Entry, oldest first
 	size    int
 	added   uint64
@@ -59,10 +62,18 @@ type Entry struct {
 	removed atomic.Bool // changes under Set.mu
 
 	subnet  netip.Addr
+	account *memory.Account
 	element *list.Element
 	number  uint64 // orders the entries by age
 	input   int
 	timer   *time.Timer
+}
+
+// Charge charges the connections that are added from now on to a ledger, which may drop them too.
+func (s *Set) Charge(l *memory.Ledger) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ledger = l
 }
 
 // Add counts a new connection, which may drop others. drop closes the connection. It is called
@@ -105,6 +116,9 @@ func (s *Set) link(e *Entry, from netip.Addr) {
 		s.subnets[e.subnet] = list.New()
 	}
 	e.element = s.subnets[e.subnet].PushBack(e)
+	e.account = s.ledger.Open(memory.Owner{Holder: fairshare.Holder{Subnet: e.subnet}}, memory.Connections)
+	e.account.Set(int64(e.size()))
+	e.account.OnEnd(func() { e.end(errMemory) })
 	s.size += e.size()
 }
 
@@ -116,6 +130,7 @@ func (s *Set) unlink(e *Entry) {
 		delete(s.subnets, e.subnet)
 	}
 	s.size -= e.size()
+	e.account.Close()
 }
 
 // remove reports whether the entry was still in the set. It requires s.mu.
@@ -139,7 +154,7 @@ func (s *Set) makeRoom() {
 	}
 	s.mu.Unlock()
 	for _, e := range dropped {
-		e.notify(ErrCrowded)
+		e.notify(errCrowded)
 	}
 }
 
@@ -164,7 +179,7 @@ func (e *Entry) end(reason error) {
 }
 
 func (e *Entry) notify(reason error) {
-	if errors.Is(reason, ErrCrowded) {
+	if errors.Is(reason, errCrowded) || errors.Is(reason, errMemory) {
 		e.set.crowded.Add(1)
 	}
 	e.cancel(reason)
@@ -194,6 +209,7 @@ func (e *Entry) Received(bytes int) {
 	if e.IsPending() {
 		e.input += bytes
 		s.size += inputWeight * bytes
+		e.account.Set(int64(e.size()))
 	}
 	tooMuch := e.input > maxInput
 	s.mu.Unlock()

@@ -2,10 +2,13 @@ package pending
 
 import (
 	"errors"
+	"log/slog"
 	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // client records why its connection was dropped.
@@ -44,12 +47,12 @@ func TestLargestSubnetLosesItsOldest(t *testing.T) {
 	}
 	other.want(t, "another subnet", nil)
 	admitted.want(t, "an admitted connection", nil)
-	flood[0].want(t, "the oldest of the flood", ErrCrowded)
+	flood[0].want(t, "the oldest of the flood", errCrowded)
 	flood[1].want(t, "the next", nil)
 
 	other.Received(connectionSize / inputWeight)
 	other.want(t, "the subnet that grew", nil)
-	flood[1].want(t, "the next, once another has grown", ErrCrowded)
+	flood[1].want(t, "the next, once another has grown", errCrowded)
 	for _, c := range append(flood, other) {
 		c.Remove()
 	}
@@ -88,5 +91,33 @@ func TestLimitsOfOneConnection(t *testing.T) {
 		time.Sleep(maxAge + time.Second)
 		slow.want(t, "slow", errAge)
 		admitted.want(t, "admitted", nil)
+	})
+}
+
+func TestLedgerCountsAndEndsConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := func() memory.Limits { return memory.Limits{Total: maxSize, Process: maxSize} }
+		ledger := memory.New(memory.Config{Limits: limits, Log: slog.New(slog.DiscardHandler)})
+		go ledger.Run(t.Context())
+		var s Set
+		s.Charge(ledger)
+		other := connect(&s, ipv6(1, 0))
+		other.Received(100)
+		if got := ledger.Usage(0).Bytes["connections"]; got != connectionSize+inputWeight*100 {
+			t.Errorf("got %d bytes charged, want the connection and its input", got)
+		}
+		for range MaxConnections - 2 {
+			connect(&s, ipv6(2, 0))
+		}
+		time.Sleep(time.Second)
+		if u := ledger.Usage(0); u.Ratio > 1 || s.Crowded() == 0 {
+			t.Errorf("got %.2f times the limit with %d connections dropped, want at most 1", u.Ratio, s.Crowded())
+		}
+		other.want(t, "another subnet", nil)
+		other.Admit()
+		time.Sleep(maxAge)
+		if got := ledger.Usage(0).Heap; got != 0 {
+			t.Errorf("got %d bytes at the end, want 0", got)
+		}
 	})
 }
