@@ -38,6 +38,9 @@ func (k Kind) item() cluster.ItemKind {
 	return cluster.DestinationItem
 }
 
+// Schemes returns the URL schemes of the kind, sorted.
+func (k Kind) Schemes() []string { return slices.Sorted(maps.Keys(k.schemes())) }
+
 // schemes returns the URL schemes of the kind with their default ports.
 func (k Kind) schemes() map[string]string {
 	if k == Source {
@@ -94,7 +97,7 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 	number, err := strconv.ParseUint(port, 10, 16)
 	switch {
 	case !known:
-		return nil, "", problem.Newf("invalid-url", "The scheme of a %s must be one of %s.", k, strings.Join(slices.Sorted(maps.Keys(k.schemes())), ", "))
+		return nil, "", problem.Newf("invalid-url", "The scheme of a %s must be one of %s.", k, strings.Join(k.Schemes(), ", "))
 	case u.Hostname() == "":
 		return nil, "", problem.Newf("invalid-url", "url needs a host.")
 	case err != nil || number == 0:
