@@ -30,7 +30,7 @@ FUZZTIME ?= 10s
 GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # The race detector multiplies the cost of these and has little to find in them: codecs,
 # simulations, test tools, and tables of sequential requests. long-race covers them.
-PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/test/compat ./internal/test/doctest \
+PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/test/compat ./internal/test/doctest ./internal/test/greedy \
 	./internal/test/integration/api ./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
 # The slowest packages start first.
 RACE_PKG = $(if $(filter ./...,$(PKG)),./cluster ./session $(filter-out $(PLAIN_PKG),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))
@@ -49,8 +49,8 @@ stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
 PLAIN_STAGE = $(if $(SKIPPED),test-skipped,test-plain)
 stage.test-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=15m $(PKG)
-# Their longest simulations are not built with the race detector.
-stage.long-plain = $(GOTEST) -tags=long -p=1 -timeout=30m -skip=^TestSimulation$$ ./egress/adapt ./internal/test/simulation
+# Their longest simulations, and the greedy callers, are not built with the race detector.
+stage.long-plain = $(GOTEST) -tags=long -p=1 -timeout=30m -skip=^TestSimulation$$ ./egress/adapt ./internal/test/simulation ./internal/test/greedy
 # Real-time limits need spare CPU, but these tests mostly wait: two packages run at a time.
 stage.long-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
 stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=120m $(PKG)
