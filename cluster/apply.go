@@ -90,9 +90,9 @@ func (t *txn) apply(l *raft.Log) result {
 
 func (t *txn) run(c command) result {
 	switch c.kind {
-	case createRoom, createRoomV2, createRoomV3:
+	case createRoom, createRoomV2, createRoomV3, createRoomV4:
 		return dispatch(c, t.createRoom)
-	case updateRoom, updateRoomV2, updateRoomV3:
+	case updateRoom, updateRoomV2, updateRoomV3, updateRoomV4:
 		return dispatch(c, t.updateRoom)
 	case deleteRoom:
 		return dispatch(c, t.deleteRoom)
@@ -116,7 +116,7 @@ func (t *txn) run(c command) result {
 		return dispatch(c, t.move)
 	case putEntry:
 		return dispatch(c, t.putEntry)
-	case putItem:
+	case putItem, putItemV4:
 		return dispatch(c, t.putItem)
 	case deleteEntry:
 		return dispatch(c, t.deleteEntry)

@@ -34,15 +34,19 @@ const (
 	putItem
 	createRoomV3
 	updateRoomV3
+	putItemV4
+	createRoomV4
+	updateRoomV4
 
-	lastKind = updateRoomV3
+	lastKind = updateRoomV4
 )
 
 // Command versions. Version 1 added removeNode.
 const (
 	tableVersion   = 2 // added entries, and the room fields of Room.hasV2Fields
 	itemVersion    = 3 // added items, and the room fields of Room.hasV3Fields
-	commandVersion = itemVersion
+	creatorVersion = 4 // added Item.Version, and the room fields of Room.hasV4Fields
+	commandVersion = creatorVersion
 )
 
 // needs returns the command version that introduced k.
@@ -50,6 +54,8 @@ func (k kind) needs() int {
 	switch {
 	case k > lastKind:
 		return commandVersion + 1
+	case k > updateRoomV3:
+		return creatorVersion
 	case k > updateRoomV2:
 		return itemVersion
 	case k > removeNode:
@@ -63,13 +69,16 @@ func (k kind) needs() int {
 
 // operation returns the oldest kind that does the same as k.
 func (k kind) operation() kind {
-	if k == createRoomV2 || k == createRoomV3 {
+	switch k {
+	case createRoomV2, createRoomV3, createRoomV4:
 		return createRoom
-	}
-	if k == updateRoomV2 || k == updateRoomV3 {
+	case updateRoomV2, updateRoomV3, updateRoomV4:
 		return updateRoom
+	case putItemV4:
+		return putItem
+	default:
+		return k
 	}
-	return k
 }
 
 // commandFormat is the first byte of every command. It identifies the layout of the

@@ -72,11 +72,12 @@ var (
 // Schemas of the state. A state keeps baseSchema, which older nodes can read,
 // until a command of version 2 or later is applied.
 const (
-	oldSchema   = 1 // still read
-	baseSchema  = 2 // packs owners
-	tableSchema = 3 // holds data of command version 2
-	itemSchema  = 4 // holds data of command version 3
-	schema      = itemSchema
+	oldSchema     = 1 // still read
+	baseSchema    = 2 // packs owners
+	tableSchema   = 3 // holds data of command version 2
+	itemSchema    = 4 // holds data of command version 3
+	creatorSchema = 5 // holds data of command version 4
+	schema        = creatorSchema
 )
 
 // baseBuckets returns the buckets that every schema has.

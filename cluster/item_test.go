@@ -149,6 +149,39 @@ func testItemUpgradeGate(t *testing.T) {
 	}
 }
 
+func TestVersion4UpgradeGate(t *testing.T) { simulate(t, testVersion4UpgradeGate) }
+
+func testVersion4UpgradeGate(t *testing.T) {
+	nodes := startCluster(t, 3)
+	leader, others := leaderOf(t, nodes)
+	old := others[0]
+	old.stop(t)
+	old.start(t, func(c *Config) { c.version = 3 })
+	old.awaitReady(t)
+	createRooms(t, old.Node, 0, 1)
+	wantWrites := func(want error, version int) {
+		t.Helper()
+		mix := &Mix{Name: "mix", Holder: "ann"}
+		_, put := leader.PutItem(t.Context(), Request{}, Item{Kind: SourceItem, Room: "room-000", Name: "x", Version: 4})
+		_, create := leader.CreateRoom(t.Context(), Request{}, Room{Name: "a", Mix: mix})
+		_, update := leader.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000", Mix: mix}, 0)
+		for i, err := range []error{put, create, update} {
+			if !errors.Is(err, want) {
+				t.Errorf("write %d: got %v, want %v", i, err, want)
+			}
+		}
+		mustPutItem(t, leader.Node, "room-000", "y")
+		if got := leader.minPeerVersion(); got != version {
+			t.Errorf("got data of version %d, want %d", got, version)
+		}
+	}
+	wantWrites(ErrUpgrade, 3)
+	old.stop(t)
+	old.start(t)
+	testwait.Eventually(t, "upgraded", func() bool { return len(outdated(leader.Members(), creatorVersion)) == 0 })
+	wantWrites(nil, 4)
+}
+
 // The log order decides a race between an old node's join and the first item.
 func TestItemUpgradeRace(t *testing.T) {
 	t.Parallel()
@@ -166,16 +199,16 @@ func TestItemUpgradeRace(t *testing.T) {
 func TestItemFormats(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, nil)
-	for i, k := range []kind{createRoomV2, updateRoomV3, updateRoomV2} {
+	for i, k := range []kind{createRoomV2, updateRoomV3, updateRoomV2, updateRoomV4, updateRoomV3} {
 		l := entry(t, uint64(i+1), 0, k, Request{}, roomBody{Room: Room{Name: "a"}})
 		applied(t, m, l)
 		stored := encodeEntry(l)
 		decoded, err := decodeEntry(l.Index, stored)
-		if readable := raft.LogType(stored[12]&^v2Flag) <= raft.LogConfiguration; readable == (k == updateRoomV3) || err != nil || decoded.Type != l.Type {
+		if readable := raft.LogType(stored[12]&^v2Flag) <= raft.LogConfiguration; readable == (k >= updateRoomV3) || err != nil || decoded.Type != l.Type {
 			t.Errorf("kind %d: got type %#x, decoded as %v, %v", k, stored[12], decoded.Type, err)
 		}
 		(&Node{machine: m}).read(func(tx *bbolt.Tx) {
-			if got, want := getUint(tx, schemaKey), []uint64{3, 4, 4}[i]; got != want {
+			if got, want := getUint(tx, schemaKey), []uint64{3, 4, 4, 5, 5}[i]; got != want {
 				t.Errorf("kind %d: got schema %d, want %d", k, got, want)
 			}
 		})

@@ -323,6 +323,7 @@ const entryHeader = 4 + 8 + 1 + 8 + 4
 const (
 	v2Flag = 0x80
 	v3Flag = 0x40
+	v4Flag = 0x20
 )
 
 func encodeEntry(l *raft.Log) []byte {
@@ -334,6 +335,8 @@ func encodeEntry(l *raft.Log) []byte {
 		logType |= v2Flag
 	case itemVersion:
 		logType |= v3Flag
+	case creatorVersion:
+		logType |= v4Flag
 	}
 	b = append(b, logType)
 	var at int64
@@ -364,7 +367,7 @@ func decodeEntry(index uint64, v []byte) (raft.Log, error) {
 		return raft.Log{}, fmt.Errorf("%w: log entry %d", ErrDamaged, index)
 	}
 	l := raft.Log{
-		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ (v2Flag | v3Flag)),
+		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ (v2Flag | v3Flag | v4Flag)),
 		Data: append([]byte{}, rest[extensions:]...), // bbolt's slices are valid only during the transaction
 	}
 	if extensions > 0 {

@@ -50,6 +50,10 @@ type Mix struct {
 	Layout  string   // MixGrid or MixPictureInPicture
 	Sources []string `json:",omitempty"` // in the order of the layout; none selects all live ones
 	Height  int      // in pixels; the aspect ratio is 16:9
+
+	// Holder names the caller that the mix counts for. Setting it fails with ErrUpgrade until every
+	// member knows version 4.
+	Holder string `json:",omitempty"`
 }
 
 // Layouts of a Mix.
@@ -69,6 +73,9 @@ func (r Room) hasV2Fields() bool {
 func (r Room) hasV3Fields() bool {
 	return r.RTSP || r.Title != "" || r.Poster != "" || r.Listed || r.Latency != ""
 }
+
+// hasV4Fields reports whether r uses a field that command version 3 lacks.
+func (r Room) hasV4Fields() bool { return r.Mix != nil && r.Mix.Holder != "" }
 
 // Revocation invalidates tokens before they expire. A token is revoked if it matches
 // every non-empty one of TokenID, Identity, Room and Before. At least one must be set.

@@ -13,7 +13,7 @@ import (
 
 // Upgraded reports whether every member, including dead ones, knows the commands
 // of version 2. Until then, writes that need them fail with ErrUpgrade. It says
-// nothing about version 3, so that an upgrade to it interrupts no older feature.
+// nothing about later versions, so that an upgrade to one interrupts no older feature.
 func (n *Node) Upgraded() bool {
 	members := *n.machine.members.Load()
 	return len(members) > 0 && len(outdated(members, tableVersion)) == 0
@@ -38,6 +38,8 @@ func outdated(members []Member, version int) (names []string) {
 // minVersion returns the command version that a node needs to hold this state.
 func minVersion(tx *bbolt.Tx) int {
 	switch stored := getUint(tx, schemaKey); {
+	case stored >= creatorSchema:
+		return creatorVersion
 	case stored >= itemSchema:
 		return itemVersion
 	case stored >= tableSchema:
@@ -51,7 +53,7 @@ func minVersion(tx *bbolt.Tx) int {
 func (k kind) isGated() bool { return k <= lastKind && k.needs() >= tableVersion }
 
 // runGated runs a command unless a member does not know it. The first command of
-// version 2 or 3 raises the schema, which permanently excludes older nodes.
+// each version from 2 on raises the schema, which permanently excludes older nodes.
 // The leader checks the members too, but an old node may join in between.
 func (t *txn) runGated(c command) result {
 	needs := c.kind.needs()
@@ -61,10 +63,7 @@ func (t *txn) runGated(c command) result {
 	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), needs); len(old) > 0 {
 		return result{Code: upgrade, Outdated: old}
 	}
-	raised := uint64(tableSchema)
-	if needs == itemVersion {
-		raised = itemSchema
-	}
+	raised := map[int]uint64{tableVersion: tableSchema, itemVersion: itemSchema, creatorVersion: creatorSchema}[needs]
 	t.recordErr(putUint(t.tx, schemaKey, raised))
 	t.listsChanged = true
 	return t.run(c)

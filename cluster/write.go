@@ -22,9 +22,12 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 		return Room{}, err
 	}
 	k := createRoom
-	if room.hasV3Fields() {
+	switch {
+	case room.hasV4Fields():
+		k = createRoomV4
+	case room.hasV3Fields():
 		k = createRoomV3
-	} else if room.hasV2Fields() {
+	case room.hasV2Fields():
 		k = createRoomV2
 	}
 	return n.writeRoom(ctx, k, req, roomBody{Room: room})
@@ -34,9 +37,12 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 // room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
 	k := updateRoom
-	if room.hasV3Fields() {
+	switch {
+	case room.hasV4Fields():
+		k = updateRoomV4
+	case room.hasV3Fields():
 		k = updateRoomV3
-	} else if room.hasV2Fields() {
+	case room.hasV2Fields():
 		k = updateRoomV2
 	}
 	return n.writeRoom(ctx, k, req, roomBody{Room: room, IfRevision: ifRevision})
