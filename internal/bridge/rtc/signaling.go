@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-const maxHeaders = 64 << 10 // bytes in a response
+const maxHeaders = 16 << 10 // bytes in a response
 
 var errHTTP = errors.New("the server gave no valid HTTP response, or an unusable redirect")
 

@@ -23,6 +23,11 @@ import (
 const (
 	maxKeepAliveInterval = 30 * time.Second // half the default timeout of RFC 2326 section 12.37
 	teardownTimeout      = 200 * time.Millisecond
+
+	bufferSize = 32 << 10
+	// Limits of one message, in bytes. gortsplib would keep 640 KiB of headers.
+	maxResponse = 32 << 10
+	maxMessage  = 96 << 10 // while media arrives, whose packets have up to 64 KiB
 )
 
 // client is a connection to a server. After the setup, any goroutine may call Close.
@@ -48,11 +53,17 @@ type client struct {
 // errorReader remembers its last error, to tell it from those of a parser, which quote the input.
 type errorReader struct {
 	io.Reader
-	err error
+	left int // bytes until the current message is too large
+	err  error
 }
 
 func (r *errorReader) Read(b []byte) (n int, _ error) {
-	n, r.err = r.Reader.Read(b)
+	if r.left <= 0 {
+		r.err = malformed("an RTSP message is too large")
+		return 0, r.err
+	}
+	n, r.err = r.Reader.Read(b[:min(len(b), r.left)])
+	r.left -= n
 	return n, r.err
 }
 
@@ -83,7 +94,7 @@ func connect(ctx context.Context, d bridge.Dialer, u *url.URL) (*client, error) 
 		conn: nc, input: errorReader{Reader: nc}, user: u.User, url: (*base.URL)(u).CloneWithoutCredentials(),
 		keepAliveMethod: base.Options, keepAliveInterval: maxKeepAliveInterval,
 	}
-	c.buffer = bufio.NewReaderSize(&c.input, 32<<10)
+	c.buffer = bufio.NewReaderSize(&c.input, bufferSize)
 	c.messages = conn.NewConn(c.buffer, nc)
 	return c, nil
 }
@@ -111,6 +122,7 @@ func (c *client) roundTrip(method base.Method, u *base.URL, h base.Header) (*bas
 		return nil, err
 	}
 	for {
+		c.limitMessage(maxResponse)
 		// Some cameras send their first keyframe ahead of the response.
 		if b, err := c.buffer.Peek(1); err == nil && method == base.Play && b[0] == base.InterleavedFrameMagicByte {
 			return &base.Response{StatusCode: base.StatusOK}, nil
@@ -133,6 +145,9 @@ func (c *client) send(method base.Method, u *base.URL, h base.Header) error {
 	}
 	return c.messages.WriteRequest(&base.Request{Method: method, URL: u, Header: h})
 }
+
+// limitMessage makes reads fail once the next message exceeds size bytes.
+func (c *client) limitMessage(size int) { c.input.left = size - c.buffer.Buffered() }
 
 // receive returns the next message. It responds to a request, with which a server checks that
 // its client is alive.
@@ -180,6 +195,7 @@ func (c *client) nextPacket() (*base.InterleavedFrame, error) {
 				return nil, err
 			}
 		}
+		c.limitMessage(maxMessage)
 		message, err := c.receive()
 		if err != nil {
 			return nil, err
