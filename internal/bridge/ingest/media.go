@@ -23,10 +23,11 @@ const maxTracks = 32
 // media turns frames into the tracks of a claim. Only one goroutine at a time may write or close.
 type media struct {
 	cfg             *Config
+	names           *names
 	labels          session.Labels
 	requestKeyframe func() // may be nil
 
-	claim        *sfu.Claim // nil until the stream is on air; earlier audio only warms up the converter
+	claim        *sfu.Claim // nil until the stream is on air; the earlier audio of a handover only warms up the converter
 	audio, video *track
 	added        int
 	reported     time.Time
@@ -41,6 +42,8 @@ type media struct {
 	converted     atomic.Pointer[track] // where the converter's packets go
 	stopConverter func()
 }
+
+func (m *media) name() nameKey { return nameKey{m.labels.Room, m.labels.Publication} }
 
 // codecFor returns the codec in which viewers get audio of a format, or "" if they cannot.
 func (m *media) codecFor(f *bridge.Format) string {
@@ -76,17 +79,23 @@ func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 	case f.Format.Codec != m.audioCodec:
 		m.badAudio.Store(false)
 		m.converted.Store(m.audio)
-		m.startConverter(ctx).write(f)
+		if c := m.startConverter(ctx); c != nil {
+			c.write(f)
+		}
 	case m.audio != nil:
 		m.badAudio.Store(m.audio.writeAudio(f.PTS, f.Data) != nil)
 	}
 	return nil
 }
 
-// startConverter returns the converter, which it starts at the first call.
+// startConverter returns the converter, which it starts if necessary. It returns nil while the
+// session that this one replaces still has its own.
 func (m *media) startConverter(ctx context.Context) *converter {
 	if c := m.converter.Load(); c != nil {
 		return c
+	}
+	if !m.names.takeConverter(m.name()) {
+		return nil
 	}
 	c := &converter{
 		tool: m.cfg.FFmpeg, bitrate: m.cfg.AudioBitrate, in: make(chan bridge.Frame, converterQueue),
@@ -101,7 +110,11 @@ func (m *media) startConverter(ctx context.Context) *converter {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { c.run(ctx) })
-	m.stopConverter = func() { cancel(); running.Wait() }
+	m.stopConverter = func() {
+		cancel()
+		running.Wait()
+		m.names.releaseConverter(m.name())
+	}
 	m.converter.Store(c)
 	return c
 }

@@ -63,6 +63,7 @@ type publisher struct {
 	opened  chan struct{} // closed once session has its final value
 	claim   *sfu.Claim
 	bytes   atomic.Uint64
+	started atomic.Bool // the stream is on air, or waits for the takeover
 	id      string
 
 	cue     cue
@@ -74,7 +75,7 @@ type publisher struct {
 // openPublisher reserves a publication and opens its session.
 func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publisher, error) {
 	labels.Publication = cmp.Or(labels.Publication, access.MainPublication)
-	p := &publisher{id: s.cfg.Sessions.NewID(), opened: make(chan struct{}), media: media{cfg: &s.cfg, labels: labels}}
+	p := &publisher{id: s.cfg.Sessions.NewID(), opened: make(chan struct{}), media: media{cfg: &s.cfg, names: &s.names, labels: labels}}
 	defer close(p.opened)
 	if err := p.reserve(); err != nil {
 		return nil, err
@@ -85,7 +86,7 @@ func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publ
 	}
 	var err error
 	p.session, err = s.cfg.Sessions.OpenExternal(session.ExternalSetup{
-		ID: p.id, Role: session.RolePublisher, Labels: labels, Remote: remote, Transport: transport, Bytes: p.bytes.Load,
+		ID: p.id, Role: session.RolePublisher, Labels: labels, Remote: remote, Transport: transport, Bytes: p.usedBytes,
 		Closed:   func(session.Cause) { p.claim.Close() },
 		Diagnose: func(now time.Time) session.Cause { return p.media.refine(p.claim.Diagnose(now)) },
 	})
@@ -93,7 +94,19 @@ func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publ
 		p.claim.Close()
 		return nil, err
 	}
+	if displaced := s.names.add(p.media.name(), p); displaced != nil {
+		displaced.session.Close(session.CauseReplaced)
+	}
 	return p, nil
+}
+
+// usedBytes returns the bytes received, or 0 before the stream is on air. A session without bytes
+// is unused, and gives way in a full room.
+func (p *publisher) usedBytes() uint64 {
+	if !p.started.Load() {
+		return 0
+	}
+	return p.bytes.Load()
 }
 
 // reserve claims the publication. Its tracks are not known yet.
@@ -149,11 +162,14 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 		if err := p.claim.Start(); err != nil {
 			return err
 		}
+		p.started.Store(true)
 		if p.media.claim = p.claim; p.onAir != nil {
 			p.onAir()
 		}
 	}
 	switch {
+	case p.media.claim == nil && !p.cue.handover:
+		return nil // only a handover starts the converter early, so that its viewers hear no gap
 	case !f.Format.Video:
 		return p.media.writeAudio(ctx, f)
 	case len(f.Data) == 0:
@@ -173,5 +189,6 @@ func (p *publisher) close(c session.Cause) session.Cause {
 	p.session.Close(c)
 	<-p.session.Done()
 	p.media.close()
+	p.media.names.remove(p.media.name(), p)
 	return p.session.Info().Cause
 }

@@ -46,6 +46,7 @@ type Config struct {
 // forward to it. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
+	names   names
 	serving sync.WaitGroup // calls of Serve and receive
 
 	mu       sync.Mutex // guards the fields below
