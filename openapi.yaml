@@ -3047,7 +3047,7 @@ components:
     remote:
       type: object
       description: A source or a destination.
-      required: [name, publication, target, sealed, state, cause, node]
+      required: [name, publication, target, sealed, creator, state, cause, node]
       properties:
         name: { $ref: "#/components/schemas/name" }
         publication: { type: [string, "null"], description: What a source publishes or a destination sends; null for the program. }
@@ -3055,6 +3055,7 @@ components:
         on_demand: { type: boolean, description: Only for a source. }
         enabled: { type: boolean, description: Only for a destination. }
         sealed: { type: boolean, description: The URL and the secret are stored encrypted with `--secret-key-file`. }
+        creator: { type: string, description: The identity that stored it. Empty if that is not known. }
         state: { type: string, enum: [idle, connecting, live, retrying] }
         cause: { type: [string, "null"], description: What is wrong; see docs/sources.md and docs/destinations.md. }
         node: { type: [string, "null"], description: "The room's owner, which makes the connection." }

@@ -83,7 +83,7 @@ func openHLS(g *Gateway) (feature, error) {
 func openMix(g *Gateway) (feature, error) {
 	mixes := mix.New(mix.Config{
 		Node: g.node.ID, Settings: g.node.Registry.Room, Owns: g.node.Owns, Rooms: g.sfu,
-		FFmpeg: g.ffmpeg, Encoder: g.encoder, Reserve: g.transcodePool.Reserve, FreePlace: g.access.Sessions.FreePlaceForMix, Log: g.log,
+		FFmpeg: g.ffmpeg, Encoder: g.encoder, Reserve: g.transcodePool.Reserve, Gate: g.gate(), Log: g.log,
 	})
 	thumbnails := thumbnail.New(g.sfu, g.ffmpeg, g.encoder, g.memory, g.log)
 	return feature{

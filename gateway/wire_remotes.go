@@ -23,8 +23,8 @@ func openRemotes(g *Gateway) (feature, error) {
 	}
 	dialer := dial.New(dial.Config{Allow: allow, OnlyAllowed: !g.access.Enabled(), Forbidden: g.internalAddresses, Env: g.cfg.Env})
 	s := remote.New(remote.Config{
-		Node: g.node, RPC: g.rpc, Placer: g.placer, Rooms: g.sfu, Ingest: g.ingest.Pull, Dialer: dialer, Key: key,
-		Pusher:    restream.New(restream.Config{Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder, Dialer: dialer, Memory: g.memory, Log: g.log}),
+		Node: g.node, RPC: g.rpc, Placer: g.placer, Gate: g.gate(), Rooms: g.sfu, Ingest: g.ingest.Pull, Dialer: dialer, Key: key,
+		Pusher:    restream.New(restream.Config{Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder, Dialer: dialer, Log: g.log}),
 		Reconcile: g.rooms.Reconcile, Recorded: g.record.Requests.Publications, Publish: g.roomLog.Publish, ProblemOf: api.ProblemOf, Log: g.log,
 	})
 	g.remotes = s

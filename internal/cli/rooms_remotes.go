@@ -76,7 +76,7 @@ func (c *roomsCmd) remotes(ctx context.Context, group, name string, stdout, stde
 }
 
 type remoteView struct {
-	Name, Publication, Target, State, Cause, Node string
+	Name, Publication, Target, State, Cause, Node, Creator string
 
 	OnDemand bool `json:"on_demand"`
 	Enabled  *bool
@@ -101,5 +101,5 @@ func (r remoteView) fields() (rows [][]string) {
 	for i, cell := range r.cells() {
 		rows = append(rows, []string{strings.ToLower(r.header()[i]), cell})
 	}
-	return append(rows, []string{"sealed", yesNo(r.Sealed)})
+	return append(rows, []string{"sealed", yesNo(r.Sealed)}, []string{"creator", r.Creator})
 }

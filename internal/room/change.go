@@ -64,6 +64,9 @@ type Change struct {
 	Title  jsonbody.Field[string] `json:"title"`
 	Poster jsonbody.Field[string] `json:"poster"`
 	Listed jsonbody.Field[bool]   `json:"listed"`
+
+	// Holder is the access.Principal.HolderName of the caller, for whom a changed mix counts.
+	Holder string `json:"-"`
 }
 
 // IsModeration reports whether the change sets nothing but the lock, the waiting room and
@@ -170,7 +173,7 @@ func (e edit) apply(r cluster.Room) cluster.Room {
 	if c.Mix.Null {
 		r.Mix = nil
 	} else if c.Mix.Set {
-		r.Mix = c.Mix.Value.apply(r.Mix)
+		r.Mix = c.Mix.Value.apply(r.Mix, c.Holder)
 	}
 	if c.Guests.Set {
 		r.Guests = slices.Compact(slices.Sorted(slices.Values(c.Guests.Value)))

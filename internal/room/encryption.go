@@ -26,7 +26,8 @@ func checkEncryption(r cluster.Room) error {
 }
 
 // checkEncryptionChange refuses to change e2ee while the room is in use. Its publishers
-// would go on as before, so the setting would be untrue and a recording unplayable.
+// would go on as before, so the setting would be untrue and a recording unplayable. Publishers
+// that are not live yet do not prevent the change; access.Sessions ends them.
 func (s *Service) checkEncryptionChange(current, changed cluster.Room) error {
 	if current.E2EE == changed.E2EE {
 		return nil

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -54,8 +56,9 @@ func (c mixChange) validate() error {
 	return nil
 }
 
-// apply returns a changed copy of a mix, which may be nil, with all defaults filled in.
-func (c mixChange) apply(old *cluster.Mix) *cluster.Mix {
+// apply returns a changed copy of a mix, which may be nil, with all defaults filled in. If it
+// differs, it counts for holder.
+func (c mixChange) apply(old *cluster.Mix, holder string) *cluster.Mix {
 	var m cluster.Mix
 	if old != nil {
 		m = *old
@@ -68,7 +71,22 @@ func (c mixChange) apply(old *cluster.Mix) *cluster.Mix {
 		m.Sources = nil // as the registry returns it
 	}
 	m.Name, m.Layout, m.Height = cmp.Or(m.Name, defaultMixName), cmp.Or(m.Layout, cluster.MixGrid), cmp.Or(m.Height, defaultMixHeight)
+	if !reflect.DeepEqual(&m, old) {
+		m.Holder = holder
+	}
 	return &m
+}
+
+// writeRoom calls write. While a member of the cluster cannot store the holder of a mix, it calls
+// write again without it.
+func writeRoom(r cluster.Room, write func(cluster.Room) (cluster.Room, error)) (cluster.Room, error) {
+	stored, err := write(r)
+	if !errors.Is(err, cluster.ErrUpgrade) || r.Mix == nil || r.Mix.Holder == "" {
+		return stored, err
+	}
+	r.Mix = new(*r.Mix)
+	r.Mix.Holder = ""
+	return write(r)
 }
 
 // checkMix refuses a mix that would contain itself.

@@ -129,7 +129,8 @@ func (s *Service) Create(ctx context.Context, by Creator, request cluster.Reques
 	if err := cmp.Or(checkMix(r.Mix), checkEncryption(r)); err != nil {
 		return r, false, err
 	}
-	if r, err = registry.CreateRoom(ctx, request, r); err != nil {
+	r, err = writeRoom(r, func(r cluster.Room) (cluster.Room, error) { return registry.CreateRoom(ctx, request, r) })
+	if err != nil {
 		return r, false, err
 	}
 	return r, replayed, s.reconciler.sync(r.Name)
@@ -193,11 +194,15 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 		case current.Revision == 0 && e.clearProgram != "": // an implicit room has no program to clear
 			return current, nil
 		case current.Revision == 0:
-			changed, err = s.node.Registry.CreateRoom(ctx, cluster.Request{}, changed)
+			changed, err = writeRoom(changed, func(r cluster.Room) (cluster.Room, error) {
+				return s.node.Registry.CreateRoom(ctx, cluster.Request{}, r)
+			})
 		case reflect.DeepEqual(changed, current):
 			return current, nil
 		default:
-			changed, err = s.node.Registry.UpdateRoom(ctx, cluster.Request{}, changed, current.Revision)
+			changed, err = writeRoom(changed, func(r cluster.Room) (cluster.Room, error) {
+				return s.node.Registry.UpdateRoom(ctx, cluster.Request{}, r, current.Revision)
+			})
 		}
 		switch {
 		case err == nil:

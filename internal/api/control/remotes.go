@@ -60,13 +60,17 @@ type remoteView struct {
 	OnDemand    *bool   `json:"on_demand,omitempty"`
 	Enabled     *bool   `json:"enabled,omitempty"`
 	Sealed      bool    `json:"sealed"`
+	Creator     string  `json:"creator"`
 	State       string  `json:"state"`
 	Cause       *string `json:"cause"`
 	Node        *string `json:"node"`
 }
 
 func viewRemote(i remote.Info) remoteView {
-	v := remoteView{Name: i.Name, Target: i.Target, Sealed: i.Sealed, State: i.State, Cause: httpx.StringOrNil(i.Cause), Node: httpx.StringOrNil(i.Node)}
+	v := remoteView{
+		Name: i.Name, Target: i.Target, Sealed: i.Sealed, Creator: i.Creator,
+		State: i.State, Cause: httpx.StringOrNil(i.Cause), Node: httpx.StringOrNil(i.Node),
+	}
 	if i.Kind == remote.Source {
 		v.Publication, v.OnDemand = &i.Name, &i.OnDemand
 	} else {
@@ -94,7 +98,7 @@ func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
 	if err := h.Storage.CheckSettings(r.Caller, r.Room()); err != nil {
 		return err
 	}
-	info, created, err := h.Service.Put(r.Context(), h.id(r), endpoint, options)
+	info, created, err := h.Service.Put(r.Context(), r.Caller, h.id(r), endpoint, options)
 	if err != nil {
 		return err
 	}

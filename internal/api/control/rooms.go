@@ -102,6 +102,7 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if err := h.Access.Storage.CheckNewRoom(r.Caller, roomName, request); err != nil {
 		return err
 	}
+	body.Holder = r.Caller.HolderName(roomName)
 	created, replayed, err := h.Service.Create(r.Context(), creatorOf(r), request, roomName, body.Change)
 	h.Access.Storage.ChargeRoomRequest(roomName, request)
 	if err != nil {
@@ -148,6 +149,7 @@ func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 	if err := checkRegistering(r, h.Service, h.Access.Storage, locks); err != nil {
 		return err
 	}
+	body.Holder = r.Caller.HolderName(r.Room())
 	updated, err := h.Service.Update(r.Context(), r.Room(), body.Change, preconditions(r.Header))
 	if err != nil {
 		return err

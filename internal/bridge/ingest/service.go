@@ -13,8 +13,6 @@ import (
 	"net/url"
 	"sync"
 
-	"github.com/sluicemedia/sluice/gateway/load"
-	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -23,6 +21,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -102,28 +101,24 @@ func (s *Service) Serve(ctx context.Context, e bridge.Encoder) {
 	}
 }
 
-// Pull publishes a source's frames on this node until they end or ctx is done, and closes r. It
-// calls onAir when viewers get them. It returns the cause of the end, or why the source was refused.
+// Pull publishes a source's frames on this node until they end or ctx is done, and closes r. The
+// labels are those of a gate.Pass. It calls onAir when viewers get the frames. It returns the cause
+// of the end, or why the room refused the source.
 func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Reader, onAir func()) (session.Cause, error) {
 	defer func() { _ = r.Close() }()
-	gate := s.cfg.Stages.Gate
-	release, err := gate.Admission.Admit(ctx, load.Publisher, fairshare.Holder{Identity: labels.Room})
+	var p *publisher
+	err := s.cfg.Stages.Gate.TakePlace(ctx, labels, func() (err error) {
+		p, err = s.openPublisher(labels, netip.Addr{})
+		return err
+	})
 	if err != nil {
-		return "", err
-	}
-	p, err := s.openPublisher(labels, netip.Addr{})
-	if release(); err != nil {
 		return "", err
 	}
 	p.onAir = onAir
 	if k, ok := r.(bridge.KeyframeRequester); ok {
 		p.media.requestKeyframe = k.RequestKeyframe
 	}
-	account := s.cfg.Memory.Open(memory.Owner{Room: labels.Room}, memory.Sessions)
-	defer account.Close()
-	// Closing a source waits for its server, so the ledger leaves that to this goroutine.
-	account.OnEnd(func() { p.session.Close(session.CauseOverloaded) })
-	metered := meter(r, account)
+	metered := meter(r, memory.AccountOf(labels.Value))
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
@@ -132,7 +127,11 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	select {
 	case <-p.ended():
 	case <-ctx.Done():
-		p.session.Close(session.CauseDeleted)
+		cause := session.CauseDeleted
+		if errors.Is(context.Cause(ctx), gate.ErrGaveWay) {
+			cause = session.CauseOverloaded
+		}
+		p.session.Close(cause)
 	}
 	_ = metered.Close()
 	copying.Wait()

@@ -12,31 +12,50 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// pull runs one connection of a source, and returns the cause of its end.
-func (t *task) pull(ctx context.Context) (cause string) {
-	cfg, id := &t.s.cfg, t.record.id
-	open, labels := rtc.Pull, session.Labels{Room: id.Room, Publication: id.Name}
+// attempt connects once, and returns the cause of the end. It returns "" if a destination has
+// nothing to send.
+func (t *task) attempt(ctx context.Context, failures int) (cause string) {
+	if t.record.id.Kind == Source {
+		t.report(connecting, "")
+		return t.admit(ctx, failures, t.pull)
+	}
+	if err := t.s.cfg.Pusher.AwaitPublisher(ctx, t.record.id.Room, t.record.Publication, t.report); err != nil {
+		return t.causeOf(err)
+	}
+	return t.admit(ctx, failures, t.push)
+}
+
+// pull is the connection of a source.
+func (t *task) pull(ctx context.Context, labels session.Labels, started func()) (cause string) {
+	cfg, open := &t.s.cfg, rtc.Pull
 	if strings.HasPrefix(t.remote.URL.Scheme, bridge.RTSP) {
 		open, labels.Protocol = rtsp.Pull, bridge.RTSP
 	}
-	t.report(connecting, "")
 	setup, cancel := context.WithTimeout(ctx, bridge.SilenceTimeout)
 	defer cancel()
 	reader, err := open(setup, cfg.Dialer, t.remote)
 	if err != nil {
 		return t.causeOf(err)
 	}
-	ended, err := cfg.Ingest(ctx, labels, reader, func() { t.report(live, "") })
+	ended, err := cfg.Ingest(ctx, labels, reader, func() {
+		started()
+		t.report(live, "")
+	})
 	if err != nil {
-		refusal, _ := cfg.ProblemOf(err)
-		return refusal.Name
+		return t.refusalOf(err)
 	}
 	return string(cmp.Or(ended, session.CausePeerClosed))
 }
 
-// push is like pull for a destination. It returns "" if there is nothing to send.
-func (t *task) push(ctx context.Context) (cause string) {
-	if err := t.s.cfg.Pusher.Push(ctx, t.record.id.Room, t.record.Publication, t.remote, t.report); err != nil {
+// push is the connection of a destination.
+func (t *task) push(ctx context.Context, labels session.Labels, started func()) (cause string) {
+	report := func(state, cause string) {
+		t.report(state, cause)
+		if state != connecting {
+			started()
+		}
+	}
+	if err := t.s.cfg.Pusher.Push(ctx, t.record.id.Room, t.record.Publication, t.remote, report); err != nil {
 		return t.causeOf(err)
 	}
 	return ""

@@ -22,6 +22,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -35,6 +36,7 @@ type Config struct {
 	Node   *node.Node
 	RPC    *noderpc.RPC
 	Placer *placement.Placer
+	Gate   *gate.Gate
 	Rooms  *sfu.Rooms
 	Pusher *restream.Pusher
 	Dialer bridge.Dialer
@@ -57,6 +59,7 @@ type Service struct {
 	unowned    *workset.Set // rooms that may need an owner
 	restricted atomic.Value // string: causeCutOff, causeDraining or ""; see watchNode
 	failures   map[Kind]*atomic.Uint64
+	places     places
 	running    sync.WaitGroup // the supervisors
 
 	mu          sync.Mutex // guards the fields below

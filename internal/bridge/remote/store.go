@@ -9,11 +9,15 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // resolveTimeout limits the check of a new URL's host name. Each connection checks it again.
 const resolveTimeout = 2 * time.Second
+
+// creatorVersion is the registry version of a record with a creator.
+const creatorVersion = 4
 
 // record is the value of a source or destination in the registry.
 type record struct {
@@ -21,6 +25,10 @@ type record struct {
 	Endpoint        // empty if it is sealed
 	Sealed   []byte `json:"sealed,omitempty"`
 	Target   string `json:"target"`
+	// The identity and the access.Principal.HolderName of the caller that stored it. They are empty
+	// if it was stored before every member knew creatorVersion.
+	Creator string `json:"creator,omitempty"`
+	Holder  string `json:"holder,omitempty"`
 
 	id       ID
 	revision uint64
@@ -47,13 +55,14 @@ type Info struct {
 	ID
 	Options
 	Status
-	Target string // scheme, host and port
-	Sealed bool
-	Node   string // the room's owner, or ""
+	Target  string // scheme, host and port
+	Sealed  bool
+	Creator string // the identity that stored it, or ""
+	Node    string // the room's owner, or ""
 }
 
 func (s *Service) describe(r record) Info {
-	info := Info{ID: r.id, Options: r.Options, Status: Status{State: idle}, Target: r.Target, Sealed: r.Sealed != nil}
+	info := Info{ID: r.id, Options: r.Options, Status: Status{State: idle}, Target: r.Target, Sealed: r.Sealed != nil, Creator: r.Creator}
 	if owner, remote := s.cfg.Node.RemoteOwner(r.id.Room); remote { // otherwise it would have served the request
 		info.Node, info.Status = owner, Status{retrying, causeCutOff}
 		return info
@@ -67,14 +76,14 @@ func (s *Service) describe(r record) Info {
 	return info
 }
 
-// Put creates or replaces a source or destination. Unchanged settings keep their connection.
-func (s *Service) Put(ctx context.Context, id ID, e Endpoint, o Options) (_ Info, created bool, err error) {
-	r := record{id: id, Endpoint: e, Options: o}
+// Put creates or replaces a source or destination. Unchanged settings keep their connection and
+// their creator.
+func (s *Service) Put(ctx context.Context, creator access.Principal, id ID, e Endpoint, o Options) (_ Info, created bool, err error) {
+	r := record{id: id, Endpoint: e, Options: o, Creator: creator.Identity, Holder: creator.HolderName(id.Room)}
 	if r.Target, err = s.check(ctx, r); err != nil {
 		return Info{}, false, err
 	}
-	registry := s.cfg.Node.Registry
-	item, exists := registry.Item(id.Kind.item(), id.Room, id.Name)
+	item, exists := s.cfg.Node.Registry.Item(id.Kind.item(), id.Room, id.Name)
 	if old := decode(id.Kind, item); exists && old.Options == o && (old.Sealed != nil) == (s.cfg.Key != nil) {
 		if stored, _ := s.cfg.Key.open(old); stored == e {
 			return s.describe(old), false, nil
@@ -83,11 +92,11 @@ func (s *Service) Put(ctx context.Context, id ID, e Endpoint, o Options) (_ Info
 	if err := s.cfg.Key.seal(&r); err != nil {
 		return Info{}, false, err
 	}
-	value, err := json.Marshal(r)
-	if err != nil {
-		return Info{}, false, err
+	item, err = s.write(ctx, r)
+	if errors.Is(err, cluster.ErrUpgrade) && r.Holder != "" {
+		r.Creator, r.Holder = "", ""
+		item, err = s.write(ctx, r)
 	}
-	item, err = registry.PutItem(ctx, cluster.Request{}, cluster.Item{Kind: id.Kind.item(), Room: id.Room, Name: id.Name, Value: value})
 	if errors.Is(err, cluster.ErrLimit) {
 		err = problem.New("too-many-" + string(id.Kind) + "s")
 	}
@@ -96,6 +105,18 @@ func (s *Service) Put(ctx context.Context, id ID, e Endpoint, o Options) (_ Info
 	}
 	s.cfg.Reconcile(id.Room) // the next viewer may already wait
 	return s.describe(decode(id.Kind, item)), !exists, nil
+}
+
+func (s *Service) write(ctx context.Context, r record) (cluster.Item, error) {
+	value, err := json.Marshal(r)
+	if err != nil {
+		return cluster.Item{}, err
+	}
+	item := cluster.Item{Kind: r.id.Kind.item(), Room: r.id.Room, Name: r.id.Name, Value: value}
+	if r.Holder != "" {
+		item.Version = creatorVersion
+	}
+	return s.cfg.Node.Registry.PutItem(ctx, cluster.Request{}, item)
 }
 
 // check validates a new record and returns its target.

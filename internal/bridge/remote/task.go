@@ -33,6 +33,7 @@ const (
 	causeEncrypted  = "room-encrypted"
 	causeCutOff     = "cut-off"
 	causeDraining   = "draining"
+	causeOverloaded = "overloaded"
 )
 
 // Status says what a source or destination does, and what is wrong with it.
@@ -45,6 +46,7 @@ type task struct {
 	remote    bridge.Remote
 	unusable  string       // the cause if there is no remote
 	requested atomic.Int64 // time of the last Demand, in Unix nanoseconds
+	waiting   atomic.Bool  // for a place; see reportWaiting
 
 	// Only the supervisor uses these.
 	used    time.Time          // when supervisor.wanted last needed it
@@ -85,12 +87,8 @@ func (t *task) stop() {
 }
 
 func (t *task) run(ctx context.Context) {
-	connect := t.push
-	if t.record.id.Kind == Source {
-		connect = t.pull
-	}
 	for failures := 0; ; {
-		cause := connect(ctx)
+		cause := t.attempt(ctx, failures)
 		if ctx.Err() != nil {
 			return
 		}
@@ -117,6 +115,9 @@ func (t *task) isStable() bool {
 }
 
 func (t *task) status() Status {
+	if t.waiting.Load() {
+		return Status{retrying, causeOverloaded}
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.current

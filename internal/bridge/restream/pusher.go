@@ -101,6 +101,18 @@ func (p *Pusher) Push(ctx context.Context, room, publication string, to bridge.R
 	}
 }
 
+// AwaitPublisher returns when Push would begin to connect, or with an error like that of Push. It
+// reports the state idle while it waits.
+func (p *Pusher) AwaitPublisher(ctx context.Context, room, publication string, report func(state, cause string)) error {
+	follower, err := p.cfg.Rooms.Follow(room)
+	if err != nil {
+		return fmt.Errorf("following the room: %w", err)
+	}
+	defer follower.Close()
+	d := &destination{publication: publication, follower: follower, status: status{report: report}}
+	return d.awaitPublisher(ctx)
+}
+
 // destination is what the connections of one Push share.
 type destination struct {
 	Config

@@ -3,7 +3,6 @@ package mix
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -13,10 +12,13 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -36,8 +38,9 @@ type output struct {
 	mixer        *mixer
 	name         string
 	size         size
+	pass         *gate.Pass // nil without Config.Gate
 	claim        *sfu.Claim
-	ended        atomic.Bool // a publisher has taken the name, or the room has ended
+	ended        atomic.Bool // a publisher has taken the name, the room has ended, or memory is used up
 	audio, video outputTrack
 	release      func() // gives back the encoder's capacity
 }
@@ -56,30 +59,61 @@ func newOutputTrack(name string, account *memory.Account) outputTrack {
 
 // openOutput publishes a mix and starts its encoders.
 func openOutput(ctx context.Context, m *mixer, settings *cluster.Mix) (*output, error) {
-	info, err := m.cfg.FFmpeg.Probe(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if !info.HasEncoder(audioEncoder) {
-		return nil, fmt.Errorf("%w %s", encoder.ErrNoEncoder, audioEncoder)
-	}
 	o := &output{
 		mixer: m, name: settings.Name, release: func() {},
 		audio: newOutputTrack(frames.Opus, m.account), video: newOutputTrack(frames.H264, m.account),
 	}
-	encode, err := o.prepareVideo(ctx, settings.Height)
-	if err == nil {
-		err = o.publish(ctx)
-	}
-	if err != nil {
+	if err := o.start(ctx, settings); err != nil {
 		o.close()
 		return nil, err
+	}
+	return o, nil
+}
+
+func (o *output) start(ctx context.Context, settings *cluster.Mix) error {
+	m := o.mixer
+	if err := o.admit(ctx, settings.Holder); err != nil {
+		return err
+	}
+	info, err := m.cfg.FFmpeg.Probe(ctx)
+	if err != nil {
+		return err
+	}
+	if !info.HasEncoder(audioEncoder) {
+		return fmt.Errorf("%w %s", encoder.ErrNoEncoder, audioEncoder)
+	}
+	encode, err := o.prepareVideo(ctx, settings.Height)
+	if err != nil {
+		return err
+	}
+	if err := o.publish(ctx); err != nil {
+		return err
 	}
 	o.video.encoder = m.startTask(ctx, "video encoder", encode)
 	o.audio.encoder = m.startTask(ctx, "audio encoder", func(ctx context.Context, running func()) error {
 		return m.encodeAudio(ctx, o.audio.packets, running)
 	})
-	return o, nil
+	return nil
+}
+
+// admit takes the mix through the gate, as a publisher of the caller that stored it.
+func (o *output) admit(ctx context.Context, holder string) (err error) {
+	m := o.mixer
+	if m.cfg.Gate == nil {
+		return nil
+	}
+	target := access.Target{Room: m.room, Publication: o.name, Action: auth.Publish}
+	o.pass, err = m.cfg.Gate.AdmitWork(ctx, gate.Work{Target: target, Holder: holder, End: o.end})
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNotAdmitted, err)
+	}
+	return nil
+}
+
+// end makes the mixer close the output. It does not block.
+func (o *output) end() {
+	o.ended.Store(true)
+	o.mixer.wake()
 }
 
 // bitrate returns the bit/s of a mix's video: 2.5 million at 720p. Larger pictures need
@@ -119,15 +153,17 @@ func (o *output) publish(ctx context.Context) (err error) {
 	}
 	claim := sfu.ClaimConfig{
 		Session: m.cfg.Node + sessionMark + strings.ToLower(rand.Text()[:8]), Video: true, VideoCodec: webrtc.MimeTypeH264,
-		Ended: func(sfu.EndReason) {
-			o.ended.Store(true)
-			m.wake()
-		},
+		Ended: func(sfu.EndReason) { o.end() },
 	}
-	const maxAttempts = 16 // an offer may take the free place first
-	o.claim, err = m.cfg.Rooms.Publish(m.room, o.name, claim)
-	for i := 0; i < maxAttempts && errors.Is(err, sfu.ErrTooMany) && m.cfg.FreePlace != nil && m.cfg.FreePlace(ctx, m.room, o.name); i++ {
+	open := func() (err error) {
 		o.claim, err = m.cfg.Rooms.Publish(m.room, o.name, claim)
+		return err
+	}
+	if o.pass == nil {
+		err = open()
+	} else {
+		claim.Memory = memory.AccountOf(o.pass.Labels.Value)
+		err = m.cfg.Gate.TakePlace(ctx, o.pass.Labels, open)
 	}
 	if err != nil {
 		return err
@@ -180,4 +216,7 @@ func (o *output) close() {
 	o.release()
 	o.audio.packets.Close()
 	o.video.packets.Close()
+	if o.pass != nil {
+		o.pass.Close()
+	}
 }

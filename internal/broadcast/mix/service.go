@@ -25,6 +25,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/workset"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -41,9 +42,8 @@ type Config struct {
 	Encoder  *encoder.Local
 	// Reserve takes transcoding capacity on this node, as workers.Pool.Reserve does.
 	Reserve func(context.Context, encoder.Spec) (release func(), err error)
-	// FreePlace, if set, ends an unconnected publisher of a full room, and reports whether it did.
-	FreePlace func(ctx context.Context, room, publication string) bool
-	Log       *slog.Logger
+	Gate    *gate.Gate // may be nil
+	Log     *slog.Logger
 }
 
 // Service runs the mixes of the rooms that this node owns. It is safe for concurrent use.

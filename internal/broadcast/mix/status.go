@@ -31,6 +31,7 @@ const (
 	ReasonNoEncoder      Reason = "no-encoder"
 	ReasonNoDecoder      Reason = "no-decoder"
 	ReasonNoCapacity     Reason = "no-capacity"
+	ReasonOverloaded     Reason = "overloaded"
 	ReasonTooLarge       Reason = "too-large"
 	ReasonTooManySources Reason = "too-many-sources"
 	ReasonNameTaken      Reason = "name-taken"
@@ -39,7 +40,10 @@ const (
 	ReasonFailed         Reason = "failed"
 )
 
-var errStalled = errors.New("ffmpeg has stopped producing output")
+var (
+	errStalled     = errors.New("ffmpeg has stopped producing output")
+	errNotAdmitted = errors.New("the node does not admit the mix")
+)
 
 // reasons lists each Reason with the error that causes it. The details are fixed, because
 // ffmpeg's own messages may name files and devices; they go to the log.
@@ -52,6 +56,7 @@ var reasons = []struct {
 	{ReasonNoEncoder, encoder.ErrNoEncoder, "ffmpeg lacks an encoder: --transcode-encoder for the video, or libopus for the audio."},
 	{ReasonNoDecoder, encoder.ErrNoDecoder, "ffmpeg lacks a decoder for the publisher's codec."},
 	{ReasonNoCapacity, workers.ErrNoCapacity, "The room's owner has no transcoding capacity left."},
+	{ReasonOverloaded, errNotAdmitted, "The room's owner is short of CPU time or memory."},
 	{ReasonTooLarge, encoder.ErrTooLarge, "The video is larger than --transcode-max-pixels allows."},
 	{ReasonTooManySources, nil, "A mix takes the nine publications that started first. Choose others with mix.sources."},
 	{ReasonNameTaken, sfu.ErrPublicationBusy, "A publisher has the name of the mix. Disconnect it, or change mix.name."},

@@ -104,6 +104,7 @@ func (a *Authority) Refused() uint64 { return a.refused.Load() }
 // Apply follows a registry change and ends the sessions that it revokes. It does not block.
 func (a *Authority) Apply(c cluster.Change) {
 	a.Storage.apply(c)
+	a.Sessions.apply(c)
 	switch c.Kind {
 	case cluster.Revoked:
 		a.revoked.add(*c.Revocation)

@@ -27,6 +27,9 @@ const (
 // Holder describes the principal for the sharing of a room's places. Joining again does not change
 // its credential.
 func (p Principal) Holder(room string, subnet netip.Addr) fairshare.Holder {
+	if p.stored {
+		return storedHolder(p.storedFor, room)
+	}
 	h := fairshare.Holder{Subnet: subnet, Identity: p.Identity, Credential: cmp.Or(p.Identity, p.TokenID)}
 	switch m := p.bearer().method(); {
 	case m == viaToken && p.Parent != nil:
@@ -55,13 +58,6 @@ func (s *Sessions) FreePlaceInRoom(ctx context.Context, offer session.Labels) bo
 		victims = append(victims, s.publications.holdersOf(victims[0])...)
 	}
 	return s.unlockAndEnd(ctx, victims)
-}
-
-// FreePlaceForMix is FreePlaceInRoom for a mix, which counts as a moderator without other offers.
-func (s *Sessions) FreePlaceForMix(ctx context.Context, room, publication string) bool {
-	const name = "\x00\x00mix" // of no caller; see Principal.Holder
-	a := &Admission{publication: publicationKey{room, publication}, holder: fairshare.Holder{Credential: name, Identity: name, Moderator: true}}
-	return s.FreePlaceInRoom(ctx, session.Labels{Room: room, Value: a})
 }
 
 // FreePlaceOnNode is FreePlaceInRoom for the node's limit on unconnected sessions.
@@ -132,14 +128,18 @@ func largestHolder(candidates []*Admission, newcomer *Admission) []*Admission {
 
 // unlockAndEnd releases s.mu, ends sessions and waits until they have released their places.
 func (s *Sessions) unlockAndEnd(ctx context.Context, victims []*Admission) (freed bool) {
-	var ends []func(session.Cause)
+	var ends []func()
 	for _, a := range victims {
 		s.unconnected.remove(a.publication.room, a) // a concurrent offer needs another place
-		ends = append(ends, a.end)
+		end, cause := a.end, session.CauseNoICE
+		if a.external {
+			cause = session.CauseNoRTP
+		}
+		ends = append(ends, func() { end(cause) })
 	}
 	s.mu.Unlock()
 	for _, end := range ends {
-		end(session.CauseNoICE)
+		end()
 	}
 	for _, a := range victims {
 		select {

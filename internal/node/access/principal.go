@@ -55,6 +55,9 @@ type lineage struct {
 	// onlyPresent is set if Admitted comes from the caller's presence during this request, and not
 	// from its token. Derived credentials do not carry it.
 	onlyPresent bool
+	// stored and storedFor are set by Stored.
+	stored    bool
+	storedFor string
 }
 
 // parent holds what a revocation can match of a root token.

@@ -18,6 +18,11 @@ var errPublicationHeld = &problem.Error{
 	Detail: "Another participant holds this publication or has just dropped from it. Publish to the URL that join returned, or under another name.",
 }
 
+var errPublicationStored = &problem.Error{
+	Type:   "publication-busy",
+	Detail: "This publication belongs to a source or the mix of the room. Publish under another name.",
+}
+
 type publicationKey struct{ room, name string }
 
 type reservation struct {
@@ -44,6 +49,21 @@ func reservedForMember(room cluster.Room, identity, publication string) bool {
 		return false
 	}
 	return slices.ContainsFunc(room.Members, func(member string) bool { return ownsPublication(member, publication) })
+}
+
+// checkName returns an error if the room keeps a publication's name from a room token.
+func (s *Sessions) checkName(a *Admission, room cluster.Room) error {
+	if !a.publishes() || !a.bearer.Joined {
+		return nil
+	}
+	name := a.publication.name
+	if reservedForMember(room, a.bearer.identity, name) {
+		return &problem.Error{Type: "publication-reserved"}
+	}
+	if _, isSource := s.registry.Item(cluster.SourceItem, a.publication.room, name); isSource || room.Mix != nil && room.Mix.Name == name {
+		return errPublicationStored
+	}
+	return nil
 }
 
 // mayReplace reports whether the offer may take a publication from its holder.
@@ -101,6 +121,9 @@ func (p *publications) release(a *Admission, cause session.Cause, now time.Time)
 	if now.Sub(p.swept) > reservationTime {
 		p.swept = now
 		maps.DeleteFunc(p.reserved, func(_ publicationKey, r reservation) bool { return !now.Before(r.until) })
+	}
+	if a.bearer.stored || a.external && !a.isConnected() {
+		return // the registry keeps the name, or it never had media
 	}
 	switch cause {
 	case session.CauseKicked, session.CauseRevoked, session.CauseRoomEnded, session.CauseReplaced, session.CauseBusy:

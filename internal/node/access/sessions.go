@@ -39,13 +39,15 @@ type Admission struct {
 	quota       quotaKey
 	publication publicationKey // the name is empty for a viewer
 	replace     bool           // the room lets publishers replace each other
+	e2ee        bool           // the room's setting when a publisher was admitted
 	holder      fairshare.Holder
 	account     *memory.Account
 	ended       chan struct{} // closed when the session has released its place; nil without Admit
 
 	// Set while the session runs, under the lock of Sessions.
 	started   time.Time
-	connected func() bool
+	external  bool        // it has another protocol than WebRTC
+	connected func() bool // an external session counts as connected once its media flows
 	end       func(session.Cause)
 }
 
@@ -79,6 +81,7 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 	a.holder, a.ended = p.Holder(target.Room, from), make(chan struct{})
 	if target.Action == auth.Publish {
 		a.publication.name = cmp.Or(target.Publication, MainPublication)
+		a.e2ee = lookupRoom(s.registry, target.Room).E2EE
 	}
 	labels = session.Labels{
 		Room: target.Room, Publication: target.Publication, Identity: p.Identity, Name: p.Name,
@@ -97,8 +100,8 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 	}
 	room := lookupRoom(s.registry, target.Room)
 	a.replace = room.Replace
-	if target.Action == auth.Publish && reservedForMember(room, p.Identity, a.publication.name) {
-		return labels, nil, &problem.Error{Type: "publication-reserved"}
+	if err := s.checkName(a, room); err != nil {
+		return labels, nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,6 +121,10 @@ func (s *Sessions) Started(e session.Event) {
 	var evicted []func(session.Cause)
 	s.mu.Lock()
 	a.started, a.connected, a.end = time.Now(), e.Connected, e.Close
+	if e.Labels.Protocol != "" {
+		a.external, a.e2ee = true, false // only WebRTC carries encrypted media
+		a.connected = func() bool { return e.Usage().Bytes > 0 }
+	}
 	if a.ended != nil {
 		s.unconnected.add(a.publication.room, a)
 	}
@@ -129,6 +136,9 @@ func (s *Sessions) Started(e session.Event) {
 	s.open(e.Session, e.Labels.Room, a.bearer, e.Close)
 	for _, end := range evicted {
 		end(session.CauseBusy)
+	}
+	if a.publishes() {
+		s.recheck(a, e.Close) // the room may have changed since Admit
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package gate decides whether an authorized caller may open a session on this node now,
-// whatever its protocol.
+// whatever its protocol, and whether a source, destination or mix may start.
 package gate
 
 import (
@@ -55,34 +55,57 @@ func (g *Gate) Admit(ctx context.Context, caller access.Principal, target access
 func (g *Gate) AdmitPlayback(
 	ctx context.Context, caller access.Principal, target access.Target, subnet netip.Addr, playback sfu.Playback, open func(session.Labels) error,
 ) error {
-	labels, releaseQuota, err := g.Access.Sessions.Admit(caller, target, subnet, g.Participants.RemoteHolders(ctx, caller, target))
+	r, err := g.reserve(ctx, caller, target, subnet, playback, 0)
 	if err != nil {
 		return err
 	}
-	defer releaseQuota()
+	defer r.releaseQuota()
+	defer r.releaseLink()
+	defer r.releaseLoad()
+	return open(r.labels)
+}
+
+// reservation is what an admitted caller holds until its session counts instead.
+type reservation struct {
+	labels                                 session.Labels
+	releaseQuota, releaseLink, releaseLoad func()
+}
+
+// reserve applies all checks, and charges extra bytes besides those of a session.
+func (g *Gate) reserve(
+	ctx context.Context, caller access.Principal, target access.Target, subnet netip.Addr, playback sfu.Playback, extra int64,
+) (r reservation, err error) {
+	r.labels, r.releaseQuota, err = g.Access.Sessions.Admit(caller, target, subnet, g.Participants.RemoteHolders(ctx, caller, target))
+	if err != nil {
+		return r, err
+	}
+	defer func() {
+		if err != nil {
+			r.releaseQuota()
+		}
+	}()
 	role, size := load.Viewer, int64(viewerSize)
 	if target.Action == auth.Publish {
 		role, size = load.Publisher, publisherSize
 	}
 	holder := caller.Holder(target.Room, subnet)
-	account, err := g.Memory.Admit(memory.Owner{Holder: holder, Room: target.Room}, memory.Sessions, size)
+	account, err := g.Memory.Admit(memory.Owner{Holder: holder, Room: target.Room}, memory.Sessions, size+extra)
 	if err != nil {
-		return err
+		return r, err
 	}
-	access.AdmissionOf(labels).Charge(account)
+	access.AdmissionOf(r.labels).Charge(account)
+	r.releaseLink = func() {}
 	if role == load.Viewer {
-		releaseLink, err := g.Link.Reserve(labels, holder, g.Rooms.ExpectedRate(playback))
+		r.releaseLink, err = g.Link.Reserve(r.labels, holder, g.Rooms.ExpectedRate(playback))
 		if err != nil {
-			return err
+			return r, err
 		}
-		defer releaseLink()
 	}
-	releaseLoad, err := g.Admission.Admit(ctx, role, caller.Holder(target.Room, subnet))
+	r.releaseLoad, err = g.Admission.Admit(ctx, role, holder)
 	if err != nil {
-		return err
+		r.releaseLink()
 	}
-	defer releaseLoad()
-	return open(labels)
+	return r, err
 }
 
 // TakePlace calls open. If the room or the node is full, it frees a place that another caller

@@ -31,8 +31,8 @@ const (
 )
 
 type remote struct {
-	Name, Target, State, Cause, Node string
-	Sealed                           bool
+	Name, Target, State, Cause, Node, Creator string
+	Sealed                                    bool
 }
 
 func startCamera(t *testing.T, cfg camera.Config) *camera.Camera {

@@ -1,0 +1,83 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"strings"
+	"sync"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/room/gate"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// The most that a server can make a connection hold without media, in bytes: a PeerConnection with
+// an HTTP response, or else buffers and an RTSP message.
+const webRTCSize, otherSize = 384 << 10, 256 << 10
+
+// connection runs one admitted connection, and returns the cause of its end. It calls started
+// when it has left its setup.
+type connection func(ctx context.Context, labels session.Labels, started func()) (cause string)
+
+// admit waits for a place, passes the gate and calls connect. It returns the cause of the refusal
+// or of the end.
+func (t *task) admit(ctx context.Context, failures int, connect connection) (cause string) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	work := t.work()
+	work.End = func() { cancel(gate.ErrGaveWay) }
+
+	p := &place{holder: access.Stored(work.Holder).Holder(work.Room, netip.Addr{}), failures: failures, displace: work.End}
+	p.holder.Identity = work.Room
+	release := sync.OnceFunc(func() { t.s.places.release(p) })
+	defer release()
+	err := t.s.places.take(ctx, p, t.reportWaiting)
+	t.waiting.Store(false)
+	if err != nil {
+		return causeOverloaded
+	}
+
+	pass, err := t.s.cfg.Gate.AdmitWork(ctx, work)
+	if err != nil {
+		return t.refusalOf(err)
+	}
+	defer pass.Close()
+	cause = connect(ctx, pass.Labels, func() {
+		release()
+		pass.Started()
+	})
+	if errors.Is(context.Cause(ctx), gate.ErrGaveWay) {
+		return causeOverloaded
+	}
+	return cause
+}
+
+// work describes the task to the gate.
+func (t *task) work() gate.Work {
+	r := t.record
+	w := gate.Work{Target: access.Target{Room: r.id.Room, Publication: r.id.Name, Action: auth.Publish}, Holder: r.Holder, Size: otherSize}
+	if r.id.Kind == Destination {
+		w.Publication, w.Action = r.Publication, auth.Subscribe
+	}
+	if strings.HasPrefix(t.remote.URL.Scheme, "http") {
+		w.Size = webRTCSize
+	}
+	return w
+}
+
+// reportWaiting shows that the task waits for a place. That is no event if it is already retrying,
+// or each of its attempts would make two.
+func (t *task) reportWaiting() {
+	if t.status().State != retrying {
+		t.report(retrying, causeOverloaded)
+	}
+	t.waiting.Store(true)
+}
+
+// refusalOf returns the cause for an error of the gate or the room.
+func (t *task) refusalOf(err error) string {
+	refusal, _ := t.s.cfg.ProblemOf(err)
+	return refusal.Name
+}

@@ -1,0 +1,54 @@
+package gate
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// ErrGaveWay is the cause of a context whose work has had to give way to another caller's.
+var ErrGaveWay = problem.New("overloaded")
+
+// Work is a source, a destination or a mix that is about to start.
+type Work struct {
+	access.Target        // a destination subscribes, and the others publish
+	Holder        string // see access.Stored
+	Size          int64  // the bytes that it holds beyond those of a client's session
+	// End stops the work when memory is used up. It must not wait.
+	End func()
+}
+
+// Pass is the admission of stored work, which lasts until Close.
+type Pass struct {
+	// Labels are those of the work's session, if it opens one. They lead to its account.
+	Labels session.Labels
+
+	releaseQuota, releaseLink func()
+}
+
+// AdmitWork applies the checks of Admit to stored work, before it dials or starts anything.
+func (g *Gate) AdmitWork(ctx context.Context, w Work) (*Pass, error) {
+	playback := sfu.Playback{Room: w.Room, Publication: w.Publication}
+	r, err := g.reserve(ctx, access.Stored(w.Holder), w.Target, netip.Addr{}, playback, w.Size)
+	if err != nil {
+		return nil, err
+	}
+	r.releaseLoad() // a server that stalls takes no CPU time
+	memory.AccountOf(r.labels.Value).OnEnd(w.End)
+	return &Pass{Labels: r.labels, releaseQuota: r.releaseQuota, releaseLink: sync.OnceFunc(r.releaseLink)}, nil
+}
+
+// Started ends the reservation on the link, which counts a destination once it is live.
+func (p *Pass) Started() { p.releaseLink() }
+
+// Close releases everything. Call it when the work has stopped.
+func (p *Pass) Close() {
+	p.releaseLink()
+	p.releaseQuota()
+}
