@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/restream"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
@@ -55,7 +56,9 @@ func (t *task) push(ctx context.Context, labels session.Labels, started func()) 
 			started()
 		}
 	}
-	if err := t.s.cfg.Pusher.Push(ctx, t.record.id.Room, t.record.Publication, t.remote, report); err != nil {
+	to := t.remote
+	to.Account = memory.AccountOf(labels.Value)
+	if err := t.s.cfg.Pusher.Push(ctx, t.record.id.Room, t.record.Publication, to, report); err != nil {
 		return t.causeOf(err)
 	}
 	return ""

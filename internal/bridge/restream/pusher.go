@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
@@ -28,7 +27,6 @@ type Config struct {
 	FFmpeg     *ffmpeg.Tool       // may be nil
 	Transcoder *transcode.Service // may be nil
 	Dialer     bridge.Dialer
-	Memory     *memory.Ledger // charges the room for a destination that has no account
 	Log        *slog.Logger
 }
 
@@ -71,13 +69,6 @@ func (p *Pusher) Push(ctx context.Context, room, publication string, to bridge.R
 		return fmt.Errorf("following the room: %w", err)
 	}
 	defer follower.Close()
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	if to.Account == nil {
-		to.Account = p.cfg.Memory.OpenRoom(room, memory.Queues)
-		defer to.Account.Close()
-		to.Account.OnEnd(func() { end(memory.ErrShort) })
-	}
 	d := &destination{
 		Config: p.cfg, protocol: protocol, room: room, publication: publication, remote: to,
 		follower: follower, status: status{report: report},
@@ -88,7 +79,7 @@ func (p *Pusher) Push(ctx context.Context, room, publication string, to bridge.R
 		}
 		switch err := newPipeline(d).run(ctx); {
 		case ctx.Err() != nil:
-			return context.Cause(ctx)
+			return ctx.Err()
 		case errors.Is(err, errAbsent):
 			return nil
 		case !errors.Is(err, errTracksChanged):

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 )
@@ -40,7 +39,7 @@ func CauseOf(err error) string {
 		return "tls"
 	case errors.Is(err, bridge.ErrMalformed):
 		return "stream-malformed"
-	case errors.Is(err, errTooSlow), errors.Is(err, memory.ErrShort):
+	case errors.Is(err, errTooSlow):
 		return "too-slow"
 	case errors.Is(err, errVideoCodec), errors.Is(err, rtc.ErrVideoCodec):
 		return "video-codec"

@@ -59,10 +59,11 @@ func newOutputTrack(name string, account *memory.Account) outputTrack {
 
 // openOutput publishes a mix and starts its encoders.
 func openOutput(ctx context.Context, m *mixer, settings *cluster.Mix) (*output, error) {
-	o := &output{
-		mixer: m, name: settings.Name, release: func() {},
-		audio: newOutputTrack(frames.Opus, m.account), video: newOutputTrack(frames.H264, m.account),
+	o := &output{mixer: m, name: settings.Name, release: func() {}}
+	if err := o.admit(ctx, settings.Holder); err != nil {
+		return nil, err
 	}
+	o.audio, o.video = newOutputTrack(frames.Opus, m.account), newOutputTrack(frames.H264, m.account)
 	if err := o.start(ctx, settings); err != nil {
 		o.close()
 		return nil, err
@@ -72,9 +73,6 @@ func openOutput(ctx context.Context, m *mixer, settings *cluster.Mix) (*output, 
 
 func (o *output) start(ctx context.Context, settings *cluster.Mix) error {
 	m := o.mixer
-	if err := o.admit(ctx, settings.Holder); err != nil {
-		return err
-	}
 	info, err := m.cfg.FFmpeg.Probe(ctx)
 	if err != nil {
 		return err
@@ -107,6 +105,7 @@ func (o *output) admit(ctx context.Context, holder string) (err error) {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotAdmitted, err)
 	}
+	m.account = memory.AccountOf(o.pass.Labels.Value)
 	return nil
 }
 
@@ -153,7 +152,7 @@ func (o *output) publish(ctx context.Context) (err error) {
 	}
 	claim := sfu.ClaimConfig{
 		Session: m.cfg.Node + sessionMark + strings.ToLower(rand.Text()[:8]), Video: true, VideoCodec: webrtc.MimeTypeH264,
-		Ended: func(sfu.EndReason) { o.end() },
+		Ended: func(sfu.EndReason) { o.end() }, Memory: m.account,
 	}
 	open := func() (err error) {
 		o.claim, err = m.cfg.Rooms.Publish(m.room, o.name, claim)
@@ -162,7 +161,6 @@ func (o *output) publish(ctx context.Context) (err error) {
 	if o.pass == nil {
 		err = open()
 	} else {
-		claim.Memory = memory.AccountOf(o.pass.Labels.Value)
 		err = m.cfg.Gate.TakePlace(ctx, o.pass.Labels, open)
 	}
 	if err != nil {
