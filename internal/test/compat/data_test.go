@@ -51,6 +51,9 @@ type expected struct {
 	Digests map[string]string `json:"digests"` // SHA-256 of composed videos, by signed URL
 	Muted   []string          `json:"muted"`   // rooms whose main publication has its audio muted
 	Exports *exports          `json:"exports"` // queued analytics events
+
+	// Only 5ba011f2 and later releases have these.
+	Remotes []remote `json:"remotes"`
 }
 
 type exchange struct {
@@ -155,7 +158,20 @@ func unpack(t *testing.T, release string) string {
 	for _, secret := range []string{"keys", "jwt-secret", "webhook-secret"} {
 		must(t, os.Chmod(filepath.Join(dir, secret), 0o600))
 	}
+	if path := secretKeyFile(dir); path != "" {
+		must(t, os.Chmod(path, 0o600))
+	}
 	return dir
+}
+
+// secretKeyFile returns the path of the key in dir that seals sources and destinations, or ""
+// for a release without them.
+func secretKeyFile(dir string) string {
+	path := filepath.Join(dir, "secret-key")
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return path
 }
 
 // nodeConfig returns the settings of a node on the files in dir.
@@ -166,6 +182,7 @@ func nodeConfig(t *testing.T, dir string) gateway.Config {
 	cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.URL = "127.0.0.1:0", "127.0.0.1:0", "off", "off", publicURL
 	cfg.Data, cfg.RecordMinFree, cfg.RecordFFmpeg = filepath.Join(dir, "data"), 0, "off"
 	cfg.AuthTokenFile, cfg.AuthKeyFile = filepath.Join(dir, "keys"), filepath.Join(dir, "jwt-secret")
+	cfg.SecretKeyFile = secretKeyFile(dir)
 	return cfg
 }
 
@@ -206,17 +223,23 @@ func startAt(t *testing.T, now time.Time, dir string, option func(*gateway.Confi
 // receiveWebhooks serves receiverURL until the test ends. Handle returns the status.
 func receiveWebhooks(t *testing.T, handle func(id, body string) int) {
 	t.Helper()
-	var listener net.Listener
-	gatewaytest.Eventually(t, receiverAddress+" is free", func() bool { // another test run may hold it
-		var err error
-		listener, err = net.Listen("tcp", receiverAddress)
-		return err == nil
-	})
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	serve(t, receiverAddress, func(w http.ResponseWriter, r *http.Request) {
 		if body, err := io.ReadAll(r.Body); err == nil {
 			w.WriteHeader(handle(r.Header.Get("Webhook-Id"), string(body)))
 		}
-	})}
+	})
+}
+
+// serve serves HTTP on a fixed address until the test ends.
+func serve(t *testing.T, address string, handler http.HandlerFunc) {
+	t.Helper()
+	var listener net.Listener
+	gatewaytest.Eventually(t, address+" is free", func() bool { // another test run may hold it
+		var err error
+		listener, err = net.Listen("tcp", address)
+		return err == nil
+	})
+	server := &http.Server{Handler: handler}
 	server.SetKeepAlivesEnabled(false) // an idle connection would hold the node's clock during shutdown
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })

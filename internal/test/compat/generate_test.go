@@ -52,6 +52,7 @@ func TestPin(t *testing.T) {
 		received.LoadOrStore(id, body)
 		return http.StatusNoContent
 	})
+	g.remotes = serveRemotes(t)
 	finished, interrupted, composed := g.writeData()
 	g.want.Time = time.Now().UTC()
 	var data bytes.Buffer
@@ -62,7 +63,7 @@ func TestPin(t *testing.T) {
 
 	accept.Store(true)
 	g.dir = unpack(t, out)
-	g.start()
+	g.start(sealing)
 	g.observe(finished, interrupted)
 	g.observeComposed(composed)
 	g.want.Deliveries = map[string]string{}
@@ -75,6 +76,7 @@ func TestPin(t *testing.T) {
 	}
 	must(t, g.node.Stop())
 	g.observeExports(out)
+	g.observeRemotes(out)
 	text, err := json.MarshalIndent(g.want, "", " ")
 	must(t, err)
 	g.write(out, "expected.json", string(text)+"\n")
@@ -129,6 +131,7 @@ type generator struct {
 	t            *testing.T
 	program, dir string
 	node         *gatewaytest.Binary
+	remotes      *remoteServer
 	want         expected
 }
 
@@ -140,7 +143,8 @@ func (g *generator) write(dir, name, text string) {
 func (g *generator) start(flags ...string) {
 	g.node = gatewaytest.StartBinary(g.t, gatewaytest.BinaryOptions{Command: []string{g.program}, Dir: g.dir, Flags: append([]string{
 		"--data=data", "--turn=off", "--auth-token-file=keys", "--auth-key-file=jwt-secret", "--record-min-free=0", "--record-ffmpeg=off",
-		"--webhook-url=" + receiverURL, "--webhook-secret-file=webhook-secret",
+		"--webhook-url=" + receiverURL, "--webhook-secret-file=webhook-secret", "--dial-allow=" + remoteAddress,
+		"--rtmp=off", // rooms would have an RTMP URL only if port 1935 is free
 	}, flags...)})
 }
 
@@ -171,9 +175,17 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	g.write(g.dir, "keys", adminKey+" * admin,moderate,record,publish,subscribe\n"+streamKey+" * publish,subscribe\n")
 	g.write(g.dir, "jwt-secret", "a-secret-for-compatibility-tests-only\n")
 	g.write(g.dir, "webhook-secret", "whsec_Y29tcGF0aWJpbGl0eS10ZXN0cy1vbmx5\n")
-	g.start()
+	g.write(g.dir, "secret-key", "a-key-that-seals-compatibility-tests-only\n")
+
+	// This is first because it can take longer than the 30 s after which a node ends an unused call.
+	g.startWithBlockedExports()
+	composed = g.compose()
+	g.kill()
+
+	g.start(sealing)
 	g.addRoom("in-snapshot")
 	g.addTables("tables-in-snapshot")
+	g.addItems("items-in-snapshot")
 	g.call("POST", "/v1/rooms", adminKey, `{"name":"deleted"}`)
 	g.call("POST", "/v1/rooms", adminKey, `{"name":"changed","conflict":"replace","max_viewers":7,"max_publications":3,"history":9,"record":"auto"}`)
 	g.call("POST", "/v1/rooms/changed/messages", adminKey, `{"text":"becomes a dead letter"}`)
@@ -184,12 +196,13 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	must(g.t, os.RemoveAll(filepath.Join(g.dir, "data", "registry")))
 	run(g.t, g.dir, g.program, "cluster", "recover", "--data=data", "--snapshot=backup.db")
 	g.start("--webhook-max-age=1ms")
+	g.addRemotes("unsealed", false)
 	must(g.t, g.node.Stop())
 
-	g.startWithBlockedExports()
-	composed = g.compose()
+	g.start(sealing)
 	g.addRoom("in-log")
 	g.addTables("tables-in-log")
+	g.addItems("items-in-log")
 	g.call("DELETE", "/v1/rooms/deleted", adminKey, "")
 	g.call("PATCH", "/v1/rooms/changed", adminKey, `{"locked":true,"max_viewers":8}`)
 	g.call("POST", "/v1/rooms/in-log/messages", adminKey, `{"text":"stays queued","body":{"a":[1]}}`)
@@ -198,9 +211,13 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	downloadRecording(g.t, g.node.URL, finished)
 	interrupted = g.record("interrupted")
 	g.backup()
+	g.kill()
+	return finished, interrupted, composed
+}
+
+func (g *generator) kill() {
 	must(g.t, g.node.Signal(syscall.SIGKILL))
 	<-g.node.Done()
-	return finished, interrupted, composed
 }
 
 // addRoom creates a room, and a valid and a revoked credential of every kind.
@@ -299,7 +316,7 @@ func (g *generator) observe(finished, interrupted string) {
 		{"signed URL", request{"GET", signed, "", ""}, http.StatusOK, nil},
 		{"signed URL of another recording", request{"GET", strings.Replace(signed, finished, interrupted, 1), "", ""}, http.StatusUnauthorized, nil},
 	}
-	lists := []exchange{get("/v1/rooms"), get("/v1/revocations")}
+	lists := []exchange{get("/v1/rooms"), get("/v1/revocations"), get("/v1/streams")}
 	for _, room := range lists[0].Response.(object)["items"].([]any) {
 		delete(room.(object), "warnings") // they depend on whether the machine has ffmpeg
 	}

@@ -62,19 +62,25 @@ func (g *generator) addAdmissions(room string) {
 	api := "/v1/rooms/" + room
 	admit := func(identity string) request {
 		ticket := g.call("POST", api+"/join", "", fmt.Sprintf(`{"identity":%q,"password":"pw-123456"}`, identity))["ticket"].(string)
-		var joined object
-		var waiting sync.WaitGroup
-		waiting.Go(func() { joined = g.call("POST", api+"/join/wait", ticket, "") })
-		gatewaytest.Eventually(g.t, identity+" is admitted", func() bool {
-			return strings.Contains(fmt.Sprint(g.call("POST", api+"/waiting/admit", adminKey, `{"all":true}`)), identity)
-		})
-		waiting.Wait()
-		return request{"POST", "/whep/" + room, joined["token"].(string), "not SDP"}
+		return request{"POST", "/whep/" + room, g.admit(room, identity, ticket), "not SDP"}
 	}
 	g.expect(room+": admitted to an ended call", 403, admit("early"), nil)
 	g.call("POST", api+"/end", adminKey, "")
 	time.Sleep(time.Second) // tokens state their time in seconds
 	g.expect(room+": admitted", 422, admit("late"), nil)
+}
+
+// admit lets the holder of a waiting ticket into a room, and returns its room token.
+func (g *generator) admit(room, identity, ticket string) string {
+	api := "/v1/rooms/" + room
+	var joined object
+	var waiting sync.WaitGroup
+	waiting.Go(func() { joined = g.call("POST", api+"/join/wait", ticket, "") })
+	gatewaytest.Eventually(g.t, identity+" is admitted", func() bool {
+		return strings.Contains(fmt.Sprint(g.call("POST", api+"/waiting/admit", adminKey, `{"all":true}`)), identity)
+	})
+	waiting.Wait()
+	return joined["token"].(string)
 }
 
 // expectUnchanged expects a GET to keep its current response.

@@ -371,7 +371,7 @@ export class Room extends Emitter<RoomEventMap> {
   /** Starts to send a stream, or replaces its tracks. The limits (bit/s, frames a second) apply from the start. */
   publish(stream: MediaStream, options?: { source?: RoomSource; maxBitrate?: number; maxFramerate?: number }): Promise<void>;
   unpublish(source?: RoomSource): void;
-  /** Switches the microphone or the camera, and tells the others. */
+  /** Switches the microphone or the camera, and tells the others. The choice also applies to streams published later. */
   setEnabled(enabled: { audio?: boolean; video?: boolean }): void;
   /** Changes the user's attributes; null removes one. Not encrypted. */
   setAttributes(patch: Record<string, unknown>): void;
@@ -440,7 +440,7 @@ export class Phone extends Emitter<PhoneEventMap> {
   join(id: string, options?: { name?: string; key?: string }): Promise<Room>;
   /** It has no effect once another device has answered. */
   decline(id: string): Promise<void>;
-  /** Cancels or leaves a call, and closes its room. */
+  /** Cancels or leaves a call, and closes its room. A pending accept or join rejects with an AbortError. */
   hangUp(id: string): Promise<void>;
   /** Goes offline. Calls in progress continue. */
   close(): void;

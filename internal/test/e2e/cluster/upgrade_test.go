@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const firstRelease, secondRelease = "77cc350", "15cfd28b"
+const firstRelease, secondRelease, thirdRelease = "77cc350", "15cfd28b", "5ba011f2"
 
 // buildRelease builds the program at a commit of this repository and returns its path.
 func buildRelease(t *testing.T, commit string) string {
@@ -42,7 +42,7 @@ func buildRelease(t *testing.T, commit string) string {
 // TestE2EClusterUpgrade replaces the nodes of each release one at a time, while
 // rooms are published, played and recorded.
 func TestE2EClusterUpgrade(t *testing.T) {
-	for _, release := range []string{firstRelease, secondRelease} {
+	for _, release := range []string{firstRelease, secondRelease, thirdRelease} {
 		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
 	}
 }
