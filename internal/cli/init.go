@@ -105,7 +105,7 @@ func (c initCmd) run(stdout io.Writer) error {
 	s.Key = strings.ToLower(rand.Text())
 	templates := template.Must(template.New("").Parse(initTemplates))
 	var created []string
-	for _, name := range []string{"sluice.yaml", "keys.txt", "admin.txt"} {
+	for _, name := range []string{initConfig, "keys.txt", "admin.txt"} {
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // a constant name
 		if err == nil {
 			created, err = append(created, name), errors.Join(templates.ExecuteTemplate(f, name, s), f.Sync(), f.Close())

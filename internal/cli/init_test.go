@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -30,6 +31,8 @@ func TestInitSettings(t *testing.T) {
 		if got := strings.TrimSpace(cfg.HTTP + " " + cfg.URL + " " + strings.Join(cfg.ACMEDomains, ",")); err != nil || got != want || cfg.MemberProof != "token" {
 			t.Errorf("%s: got %q, member proof %q, %v; want %q", host, got, cfg.MemberProof, err, want)
 		}
+		export := "export SLUICE_TOKEN=$(cat admin.txt) SLUICE_API_URL='" + cmp.Or(cfg.URL, "http://"+cfg.HTTP) + "'\n"
+		r.expect(t, 0, export)
 		if strings.Contains(r.stdout, "Warning") != strings.Contains(want, "http://") {
 			t.Errorf("%s: want a warning exactly for HTTP on the network, got\n%s", host, r.stdout)
 		}
@@ -41,7 +44,7 @@ func TestInitSecuresANode(t *testing.T) {
 	keys, admin := filepath.Join(dir, "keys.txt"), filepath.Join(dir, "admin.txt")
 	t.Run("init", func(t *testing.T) {
 		t.Chdir(dir)
-		sluice(t, "init").expect(t, 0, "http://127.0.0.1:8080/")
+		sluice(t, "init").expect(t, 0, "http://127.0.0.1:8080/", "  export SLUICE_TOKEN=$(cat admin.txt)\n")
 		sluice(t, "config", "check", "--strict", "sluice.yaml").expect(t, 0, "ok")
 	})
 	for _, name := range []string{keys, admin} {

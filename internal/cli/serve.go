@@ -23,6 +23,9 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	setLevel(level, cfg.LogLevel)
 	log := newLogger(stderr, cfg.LogFormat, level)
 	warnUnknownEnvVars(log)
+	if err := checkUnusedConfig(&cfg, log); err != nil {
+		return err
+	}
 	cfg.OpenAPI = openAPI
 	g, err := gateway.New(cfg, log) //nolint:contextcheck // the released signature has no context
 	if err != nil {
