@@ -511,6 +511,8 @@ paths:
       tags: [rooms]
       summary: Describe a room to a viewer
       description: Requires the same access as `index.m3u8`, even if HLS is off. A room that does not exist is described as not live. Caches may keep the response for 2 s, only if anyone can play the room.
+      parameters:
+        - { name: publication, in: query, schema: { $ref: "#/components/schemas/name" }, description: "The publication that `faults` describes. Default: the program." }
       responses: &roomInfoResponses
         "200":
           description: What a player shows about the room.
@@ -540,6 +542,8 @@ paths:
                   identity: { type: string }
                   name: { type: string }
                   grants: { type: array, items: { type: string } }
+                  ffmpeg: { type: boolean, description: "Whether the node that responds has ffmpeg, which AAC and B-frames need." }
+                  rtmp: { type: string, description: "The node's RTMP or RTMPS URL, without a room. Absent if it has none." }
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [rooms], summary: Same as GET, responses: *callerResponses }
     options: *options
@@ -2314,6 +2318,13 @@ components:
         poster: { type: string, description: The URL of an image; empty if there is none. }
         live: { type: boolean }
         audience: { type: integer, minimum: 0, description: "WebRTC, RTSP and, while the room is live, self-reported HLS viewers." }
+        faults:
+          type: object
+          description: "Only in a room's own description, and only if the node cannot convert what an encoder or a source sends. `no-ffmpeg`: the room's node has no ffmpeg. `not-converted`: the format is unsupported, or the conversion is off or fails."
+          additionalProperties: false
+          properties:
+            audio: { type: string, enum: [no-ffmpeg, not-converted], description: Why viewers get no sound. }
+            video: { type: string, enum: [no-ffmpeg, not-converted], description: Why WebRTC viewers get no video of a stream with B-frames. }
       example: { name: demo, title: Town hall, poster: "https://example.org/hall.jpg", live: true, audience: 42 }
     playerReport:
       type: object

@@ -4,51 +4,48 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strings"
 
-	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
-// Announce writes the startup banner to w: the node's listen addresses and examples of
-// how to publish and play.
+// Announce writes the startup banner to w: the page to open, where to publish, and the
+// addresses for media and metrics.
 func (g *Gateway) Announce(w io.Writer) error {
-	token := "YOUR-TOKEN"
-	if !g.access.Enabled() {
-		token = "anything" // OBS requires one even if the node does not
+	key := "any stream key"
+	if g.access.Enabled() {
+		key = "your stream key"
 	}
-	ffmpeg := strings.Join(ffmpegcmd.Publish("FILE", token, g.url+"/whip/demo"), " ")
+	rtmp := "off  (--rtmp :1935 lets OBS and ffmpeg publish)"
+	if g.rtmpURL != "" {
+		rtmp = fmt.Sprintf("%s/demo  (OBS or ffmpeg, with %s; watch at %s/play/demo)", g.rtmpURL, key, g.url)
+	}
 	firefox := sessioninfo.LoopbackRemedy(g.media.Sessions)
 	if firefox != "" {
-		firefox = "Firefox  does not use loopback for media: it " + firefox + "\n"
+		firefox = "; Firefox " + firefox
 	}
-	library := ""
-	if source := g.cfg.hlsjsSource(); source != hlsjs.Embedded {
-		library = "HLS      " + hlsjs.Describe(source) + "\n"
-	}
-	others := ""
-	if g.rtmpURL != "" {
-		others += "RTMP     " + g.rtmpURL + "/demo/" + token + "  (OBS: Service Custom, Server " + g.rtmpURL + "/demo, Stream Key " + token + ")\n"
-	}
-	if g.srtURL != "" {
-		others += "SRT      " + g.srtURL + "?streamid=publish:demo:" + token + "\n"
-	}
-	if g.rtspURL != "" {
-		others += "RTSP     " + g.rtspURL + "/demo  (plays a room that has rtsp set)\n"
-	}
-	_, err := fmt.Fprintf(w, `%-8s %s  (WHIP, WHEP, control API, pages)
-media    %s  (UDP and TCP)
-TURN     %s
-admin    %s  (metrics, health, pprof; no pages)
-publish  %s/whip/demo  (page %[6]s/publish/demo)
-play     %[6]s/whep/demo  (page %[6]s/play/demo)
-meet     %[6]s/meet/demo  (ringing: %[6]s/call)
-OBS      Settings, Stream: Service WHIP, Server %[6]s/whip/demo, Bearer Token %[7]s
-ffmpeg   %[8]s
-%[11]sdoctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
-%[9]s%[10]s
-Start at %[6]s/ for a new broadcast or meeting. Rooms and analytics: %[6]s/admin
-`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, library, firefox, others)
+	// Scripts find a node's ports in the last three lines, so their beginnings must not change.
+	_, err := fmt.Fprintf(w, `open     %[1]s/  (new broadcast, meeting or camera)
+RTMP     %[2]s
+publish  %[1]s/whip/demo  (WHIP; from a browser: %[1]s/publish/demo)
+media    %[3]s  (UDP and TCP%[4]s)
+admin    %[5]s  (metrics, health, pprof; no pages)
+`, g.url, rtmp, g.MediaAddr(), firefox, cmp.Or(g.http.AdminAddr(), "off"))
 	return err
+}
+
+// logStart logs the addresses that the banner omits, and what the installation lacks.
+func (g *Gateway) logStart() {
+	g.log.Info("node started", "node", g.node.ID, "url", g.url, "media", g.MediaAddr(),
+		"http", g.http.Addr().String(), "turn", g.turn.String(), "srt", cmp.Or(g.srtURL, "off"), "rtsp", cmp.Or(g.rtspURL, "off"))
+	if g.cfg.Env.IsSimulated() {
+		return
+	}
+	if _, err := g.ffmpeg.Path(); err != nil && g.cfg.missesFFmpeg() {
+		g.log.Warn(ffmpeg.Consequences, "do", ffmpeg.Remedy, "error", err)
+	}
+	if source := g.cfg.hlsjsSource(); source != hlsjs.Embedded {
+		g.log.Info("hls.js is not embedded", "effect", hlsjs.Describe(source))
+	}
 }

@@ -37,19 +37,26 @@ func (c *Config) expectsFFmpeg() bool {
 		c.TranscodeEncoderArgs != "" || c.TranscodeSlots > 0
 }
 
+// missesFFmpeg reports whether the lack of ffmpeg deserves a warning. It does unless the
+// operator has turned off both ffmpeg and the ports of the encoders that need it.
+func (c *Config) missesFFmpeg() bool {
+	return c.FFmpeg != ffmpeg.Off || c.expectsFFmpeg() || isSet(c.rtmpAddress()) || isSet(c.SRT)
+}
+
 // examineFFmpeg probes ffmpeg and runs the trial encode. ffmpeg is optional, so a problem
 // is a fault only if the settings expect it to work.
 func (c *Config) examineFFmpeg(ctx context.Context) []doctor.Result {
-	const install = "install ffmpeg 5.1 or newer, or correct --ffmpeg: docs/transcoding.md#capacity"
 	tool, failure := ffmpeg.New(c.FFmpeg, nil), doctor.Warning
 	if c.expectsFFmpeg() {
 		failure = doctor.Fault
-	} else if _, err := tool.Path(); err != nil {
+	} else if _, err := tool.Path(); err != nil && c.missesFFmpeg() {
+		return []doctor.Result{{Verdict: doctor.Warning, Seen: ffmpeg.Consequences, Remedy: ffmpeg.Remedy}}
+	} else if err != nil {
 		return []doctor.Result{{Verdict: doctor.OK, Seen: "not in use, so this node has no transcoding, AAC, mixes or thumbnails, and cannot convert audio from RTMP and SRT"}}
 	}
 	info, err := tool.Probe(ctx)
 	if err != nil {
-		return []doctor.Result{{Verdict: failure, Seen: err.Error(), Remedy: install}}
+		return []doctor.Result{{Verdict: failure, Seen: err.Error(), Remedy: ffmpeg.Remedy}}
 	}
 	results := []doctor.Result{{Verdict: doctor.OK, Target: info.Path, Seen: "version " + info.Version + "; " + encoder.DescribeEncoders(info)}}
 	local, err := encoder.New(tool, c.encoder("", nil))

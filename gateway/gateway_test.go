@@ -255,17 +255,16 @@ func TestAnnounce(t *testing.T) {
 	if err := n.Announce(&out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{
-		"http     " + strings.TrimPrefix(n.LocalURL(), "http://"),
-		"media    " + n.MediaAddr().String(),
-		"admin    " + strings.TrimPrefix(n.AdminURL(), "http://"),
-		"publish  " + n.URL() + "/whip/demo  (page " + n.URL() + "/publish/demo)",
-		"play     " + n.URL() + "/whep/demo  (page " + n.URL() + "/play/demo)",
-		"-f whip -authorization anything " + n.URL() + "/whip/demo",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is not in\n%s", want, out.String())
-		}
+	// Scripts read the last three lines.
+	want := []string{
+		"open     " + n.URL() + "/ ",
+		"RTMP     rtmp://127.0.0.1:",
+		"publish  " + n.URL() + "/whip/demo ",
+		"media    " + n.MediaAddr().String() + " ",
+		"admin    " + strings.TrimPrefix(n.AdminURL(), "http://") + " ",
+	}
+	if !slices.EqualFunc(slices.Collect(strings.Lines(out.String())), want, strings.HasPrefix) {
+		t.Errorf("got\n%s\nwant lines that begin with %q", &out, want)
 	}
 }
 

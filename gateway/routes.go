@@ -26,7 +26,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 	proxy := &noderpc.Proxy{Transport: registry.Transport(), BaseURL: g.url, Log: g.log}
 	locate := &api.Locator{Node: g.node, Proxy: proxy, RoomLog: g.roomLog}
 	iceServers := &iceserver.List{TURN: g.turn, External: g.secrets.externalICEServers}
-	directory := sessioninfo.New(sessioninfo.Config{NodeID: g.node.ID, RPC: g.rpc, Table: table, SFU: g.sfu, WHEP: g.whep, Tokens: g.access.Sessions})
+	directory := sessioninfo.New(sessioninfo.Config{NodeID: g.node.ID, RPC: g.rpc, Table: table, SFU: g.sfu, WHEP: g.whep, Tokens: g.access.Sessions, LacksFFmpeg: g.lacksFFmpeg})
 
 	rtmpURL := g.rtmpURL
 	if cfg.RTMP == autoRTMP && cfg.URL != "" { // callers of the public URL do not reach loopback
@@ -44,11 +44,11 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 			WHIP: g.whip, WHEP: g.whep, RequireAuth: cfg.SessionRequireAuth, Transcoder: g.transcoder,
 		},
 		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, SRTURL: g.srtURL, RTSPURL: g.rtspURL, Transcoder: g.transcoder},
-		&control.Streams{Locate: locate, Playlists: g.access.Playlists, SFU: g.sfu, Directory: &room.Directory{Rooms: g.rooms, IsPublic: g.access.Playlists.IsPublic}},
+		&control.Streams{Locate: locate, Playlists: g.access.Playlists, SFU: g.sfu, Ingest: g.ingest, Directory: &room.Directory{Rooms: g.rooms, IsPublic: g.access.Playlists.IsPublic}},
 		&control.Sessions{Locate: locate, Registry: registry, Tokens: g.access.Sessions, Directory: directory, Table: table, SFU: g.sfu},
 		&control.Publications{Locate: locate, Rooms: g.rooms, Storage: g.access.Storage, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},
-		&control.Tokens{Locate: locate, Access: g.access, Passwords: ratelimit.NewPasswords(), ICEServers: iceServers, SFU: g.sfu, BaseURL: g.url},
+		&control.Tokens{Locate: locate, Access: g.access, Passwords: ratelimit.NewPasswords(), ICEServers: iceServers, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, FFmpeg: g.ffmpeg},
 		&control.Invites{Locate: locate, Registry: registry, Access: g.access, Rooms: g.rooms, BaseURL: g.url},
 		&control.StreamKeys{Keys: g.access.StreamKeys, BaseURL: g.url},
 		&control.Revocations{Registry: registry, Access: g.access, AuthWebhook: cfg.AuthWebhook != ""},

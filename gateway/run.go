@@ -36,7 +36,7 @@ func (g *Gateway) Run(ctx context.Context) (err error) {
 	g.startWorkers(stopCtx)
 	g.node.ReportLoad(g.load)
 	g.node.SetAccepting(true)
-	g.log.Info("node started", "node", g.node.ID, "url", g.url, "media", g.MediaAddr())
+	g.logStart()
 	err = g.wait(ctx, failed)
 
 	// A supervisor kills the node at the drain deadline, so the drain leaves time to stop.

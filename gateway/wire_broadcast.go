@@ -20,9 +20,6 @@ import (
 // openWorkers creates the components that run ffmpeg. None of them starts it yet.
 func openWorkers(g *Gateway) (_ feature, err error) {
 	g.ffmpeg = ffmpeg.New(g.cfg.FFmpeg, g.log).WithMaxPixels(g.cfg.TranscodeMaxPixels).WithLedger(g.memory)
-	if _, err := g.ffmpeg.Path(); err != nil && isSet(g.cfg.FFmpeg) {
-		g.log.Warn("--ffmpeg cannot be run, so this node does not transcode", "error", err)
-	}
 	g.admission.CountChildren(g.ffmpeg.WorkCPU)
 	if g.encoder, err = encoder.New(g.ffmpeg, g.cfg.encoder(g.node.ID, g.log)); err != nil {
 		return feature{}, err
@@ -31,6 +28,12 @@ func openWorkers(g *Gateway) (_ feature, err error) {
 		Node: g.node, RPC: g.rpc, FFmpeg: g.ffmpeg, Encoder: g.encoder, Slots: g.cfg.TranscodeSlots, Load: g.admission.Status, Memory: g.memory, Log: g.log,
 	})
 	return feature{close: g.transcodePool.Close, collect: g.transcodePool.Collect}, nil
+}
+
+// lacksFFmpeg reports whether it is certain that no node can transcode.
+func (g *Gateway) lacksFFmpeg() bool {
+	_, err := g.ffmpeg.Path()
+	return err != nil && !g.node.Clustered()
 }
 
 // openTranscode creates the ladder.
@@ -45,10 +48,7 @@ func openTranscode(g *Gateway) (feature, error) {
 			r, _ := g.node.Registry.Room(name)
 			return r.Transcode
 		},
-		LacksFFmpeg: func() bool {
-			_, err := g.ffmpeg.Path()
-			return err != nil && !g.node.Clustered()
-		},
+		LacksFFmpeg: g.lacksFFmpeg,
 	})
 	g.transcoder = s
 	warnings := func(r cluster.Room) []string { return transcode.Warnings(r, g.ffmpeg, g.node.Clustered()) }

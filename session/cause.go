@@ -158,9 +158,10 @@ var advice = []Advice{
 		"Wait for the next keyframe, or ask the publisher for a keyframe every 2 seconds, without intra refresh or open GOP.", false,
 	},
 	{
-		CauseBFrames, "The video has B-frames, which browsers show in the wrong order. H264 is held back; H265 is still forwarded. A room with transcoding repairs both.",
-		"Switch B-frames off (OBS: Max B-frames 0 or tune zerolatency; ffmpeg: -bf 0; x265: bframes=0) and start again.",
-		"Ask the publisher to switch B-frames off, or the operator to check the room's transcoding.", false,
+		CauseBFrames, "The video has B-frames, which browsers show in the wrong order.",
+		"Switch B-frames off (OBS: Max B-frames 0 or tune zerolatency; ffmpeg: -bf 0; x265: bframes=0) and start again. " +
+			"Or let the node repair them: it needs ffmpeg and, for WHIP, a room with transcoding. Until then it holds H264 back, but forwards H265.",
+		"Ask the publisher to switch B-frames off, or the operator to check ffmpeg and the room's transcoding.", false,
 	},
 	{
 		CauseHiddenFrames, "The AV1 video has hidden frames in separate packets: Chromium-based browsers show only a few frames a second.",

@@ -38,6 +38,7 @@ type remoteCheck struct {
 	whip, whep string // endpoints
 	rooms      string // URL of the room list; empty if the target is an endpoint
 	player     string // URL of a player page; likewise
+	me         string // URL of the caller's and the node's description; likewise
 	ownRoom    bool   // the room was generated
 	viewer     bool   // the URL is a WHEP endpoint
 	client     *http.Client
@@ -63,6 +64,7 @@ func Visit(ctx context.Context, t Target) (*Report, error) {
 		v.checkSession(ctx)
 		if v.rooms != "" {
 			v.report.add("rooms", time.Now(), v.roomWarnings(ctx)...)
+			v.report.add("ffmpeg", time.Now(), v.nodeFFmpeg(ctx)...)
 			v.report.add("hlsjs", time.Now(), v.playerHLSJS(ctx)...)
 		}
 	}
@@ -100,7 +102,7 @@ func (v *remoteCheck) resolveEndpoints() error {
 		room = name
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
-	v.rooms, v.player = base+"/v1/rooms", base+"/embed/"+url.PathEscape(room)
+	v.rooms, v.me, v.player = base+"/v1/rooms", base+"/v1/me", base+"/embed/"+url.PathEscape(room)
 	if !v.ownRoom {
 		v.whip += "/" + name // a separate publication, so that a live one is not replaced
 	}

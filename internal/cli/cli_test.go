@@ -129,7 +129,7 @@ func TestServe(t *testing.T) {
 		if after, ok := strings.CutPrefix(lines.Text(), "publish  "); ok {
 			url, _, _ = strings.Cut(after, "/whip/demo")
 		}
-		if strings.HasPrefix(lines.Text(), "ffmpeg") {
+		if strings.HasPrefix(lines.Text(), "admin") {
 			break
 		}
 	}

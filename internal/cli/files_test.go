@@ -56,7 +56,7 @@ func startNode(t *testing.T, flags ...string) (url string, log func() string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return "http://" + strings.Fields(first)[1], func() string {
+	return strings.TrimSuffix(strings.Fields(first)[1], "/"), func() string {
 		text, _ := os.ReadFile(logFile.Name()) // an unreadable log fails the comparison
 		return string(text)
 	}

@@ -26,17 +26,13 @@ func TestInvalidHLSJSURLIsRefused(t *testing.T) {
 	}
 }
 
-// The banner and both kinds of doctor report the source of hls.js.
+// The log and both kinds of doctor report the source of hls.js.
 func TestSourceOfHLSJSIsReported(t *testing.T) {
 	for _, setting := range []string{"http://127.0.0.1:1/hls.min.js", "off"} {
 		want := hlsjs.Describe(hlsjs.Source(web.EmbedsHLSJS(), setting))
 		n := gatewaytest.Start(t, func(c *gateway.Config) { c.HLSJSURL = setting })
-		var banner strings.Builder
-		if err := n.Announce(&banner); err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(banner.String(), want) == web.EmbedsHLSJS() {
-			t.Errorf("got\n%s\nwant %q only in a build without hls.js", &banner, want)
+		if log := startupLog(t, "--hlsjs-url", setting); strings.Contains(log, want) == web.EmbedsHLSJS() {
+			t.Errorf("got\n%s\nwant %q only in a build without hls.js", log, want)
 		}
 		host := []string{"--http", "127.0.0.1:0", "--media", "127.0.0.1:0", "--admin", "off", "--turn", "off", "--ffmpeg", "off", "--data", t.TempDir(), "--hlsjs-url", setting}
 		for _, args := range [][]string{host, {n.URL()}} {

@@ -1,11 +1,16 @@
 package control
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -16,6 +21,7 @@ type Streams struct {
 	Playlists *access.Playlists
 	Directory *room.Directory
 	SFU       *sfu.Rooms
+	Ingest    *ingest.Service
 }
 
 // Routes returns the routes of the public list and of one room's description.
@@ -35,8 +41,17 @@ func (h *Streams) list(w http.ResponseWriter, r *api.Request) error {
 	return httpx.WritePage(w, r.Request, rooms, func(l room.Listing) string { return l.Name })
 }
 
+type streamView struct {
+	room.Listing
+	Faults ingest.Faults `json:"faults,omitzero"`
+}
+
 // get describes a room that does not exist as off air, because a player may wait for it.
 func (h *Streams) get(w http.ResponseWriter, r *api.Request) error {
+	publication := r.URL.Query().Get("publication")
+	if publication != "" && !name.Valid(publication) {
+		return problem.Newf("query-malformed", "publication must be a valid publication name, or absent.")
+	}
 	settings, _ := h.Locate.Node.Registry.Room(r.Room())
 	settings.Name = r.Room()
 	if err := h.Playlists.Recheck(r.Caller, settings); err != nil {
@@ -47,5 +62,21 @@ func (h *Streams) get(w http.ResponseWriter, r *api.Request) error {
 	if h.Playlists.IsPublic(settings) {
 		cacheControl = "public, max-age=2" // the audience is counted no more often
 	}
-	return httpx.WriteCacheableJSON(w, http.StatusOK, cacheControl, room.ListingOf(settings, info))
+	return httpx.WriteCacheableJSON(w, http.StatusOK, cacheControl, streamView{room.ListingOf(settings, info), h.faults(info, publication)})
+}
+
+// faults returns those of a publication, or for "" those of the program.
+func (h *Streams) faults(info sfu.RoomInfo, publication string) (faults ingest.Faults) {
+	video := cmp.Or(publication, info.Program, access.MainPublication) // a stream whose only track is lost never becomes the program
+	audio := cmp.Or(publication, info.ProgramAudio, video)
+	for _, p := range info.Publications {
+		if p.Name == audio {
+			faults.Audio = h.Ingest.Faults(info.Name, p.Name, p.Session).Audio
+		}
+		isH265 := slices.ContainsFunc(p.Tracks, func(t sfu.TrackInfo) bool { return t.Codec == "H265" })
+		if p.Name == video && !isH265 { // H265 is forwarded with its B-frames
+			faults.Video = h.Ingest.Faults(info.Name, p.Name, p.Session).Video
+		}
+	}
+	return faults
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -24,6 +25,8 @@ type Tokens struct {
 	ICEServers *iceserver.List
 	SFU        *sfu.Rooms
 	BaseURL    string
+	RTMPURL    string // "" if callers cannot publish by RTMP
+	FFmpeg     *ffmpeg.Tool
 }
 
 // Routes returns the routes of tokens.
@@ -40,15 +43,20 @@ type callerView struct {
 	Identity       string       `json:"identity"`
 	Name           string       `json:"name"`
 	Grants         []auth.Grant `json:"grants"`
+	FFmpeg         bool         `json:"ffmpeg"`
+	RTMP           string       `json:"rtmp,omitempty"`
 }
 
-// me returns the caller's grants in one room, or those that it has in any room.
+// me returns the caller's grants in one room, or those that it has in any room, and what
+// the node offers to encoders.
 func (h *Tokens) me(w http.ResponseWriter, r *api.Request) error {
 	room := r.URL.Query().Get("room")
 	if room != "" && !name.Valid(room) {
 		return problem.Newf("query-malformed", "room must be a valid room name, or absent.")
 	}
 	view := callerView{Authentication: h.Access.Enabled(), Identity: r.Caller.Identity, Name: r.Caller.Name, Grants: []auth.Grant{}}
+	_, err := h.FFmpeg.Path()
+	view.FFmpeg, view.RTMP = err == nil, h.RTMPURL
 	for _, grant := range []auth.Grant{auth.Publish, auth.Subscribe, auth.Record, auth.Moderate, auth.Admin, auth.Call} {
 		if room == "" && r.Caller.AllowsSomewhere(grant) || room != "" && r.Caller.Allows(room, grant) {
 			view.Grants = append(view.Grants, grant)

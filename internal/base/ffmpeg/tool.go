@@ -24,6 +24,12 @@ const Off = "off"
 // ErrMissing means that ffmpeg is disabled, is not installed, or does not run.
 var ErrMissing = errors.New("ffmpeg is not available")
 
+// What the log and the doctors tell the operator of a node without ffmpeg.
+const (
+	Consequences = "the node has no ffmpeg, so AAC from encoders and cameras has no sound, and video with B-frames does not play by WebRTC"
+	Remedy       = "install ffmpeg 5.1 or newer, or correct --ffmpeg: docs/transcoding.md#install-ffmpeg"
+)
+
 // Tool is an ffmpeg program and its running children. It is safe for concurrent use.
 type Tool struct {
 	path string

@@ -38,6 +38,7 @@ type media struct {
 	audioFormat   *bridge.Format
 	audioCodec    string // that viewers get; "" for none
 	badAudio      atomic.Bool
+	needsFFmpeg   atomic.Bool // the audio is lost only because ffmpeg is missing
 	converter     atomic.Pointer[converter]
 	converted     atomic.Pointer[track] // where the converter's packets go
 	stopConverter func()
@@ -67,6 +68,7 @@ func (m *media) codecFor(f *bridge.Format) string {
 func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 	if f.Format != m.audioFormat {
 		m.audioFormat, m.audioCodec = f.Format, m.codecFor(f.Format)
+		m.needsFFmpeg.Store(m.audioCodec == "" && (f.Format.Codec == bridge.AAC || f.Format.Codec == bridge.MP3))
 	}
 	if m.audioCodec == "" || len(f.Data) > maxAudioFrame {
 		m.badAudio.Store(true)
@@ -170,11 +172,16 @@ func (m *media) refine(trouble sfu.Trouble) session.Cause {
 		t.Status(l.Room, l.Publication).State != transcode.Unavailable {
 		trouble = ""
 	}
-	c := m.converter.Load()
-	if (trouble == "" || trouble == sfu.NoRTP) && (m.badAudio.Load() || c != nil && c.failing.Load()) {
+	if (trouble == "" || trouble == sfu.NoRTP) && m.losesAudio() {
 		return session.CauseAudioCodec
 	}
 	return session.Cause(trouble)
+}
+
+// losesAudio reports whether audio arrives that viewers do not get. Any goroutine may call it.
+func (m *media) losesAudio() bool {
+	c := m.converter.Load()
+	return m.badAudio.Load() || c != nil && c.failing.Load()
 }
 
 func (m *media) close() {

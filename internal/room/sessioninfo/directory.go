@@ -27,6 +27,8 @@ type Config struct {
 	SFU    *sfu.Rooms
 	WHEP   *whep.Endpoint
 	Tokens *access.Sessions
+	// LacksFFmpeg reports whether no node can transcode.
+	LacksFFmpeg func() bool
 }
 
 // Directory finds and describes sessions. It is safe for concurrent use.
@@ -127,9 +129,12 @@ func sortKey(since time.Time, id string) string {
 	return since.Truncate(time.Millisecond).UTC().Format("20060102150405.000000000") + id
 }
 
-// Advice returns c.Advice, extended with a hint if this node has only loopback candidates.
+// Advice returns c.Advice, extended with a hint if this node lacks ffmpeg or has only loopback candidates.
 func (d *Directory) Advice(c session.Cause) (session.Advice, bool) {
 	a, ok := c.Advice()
+	if c == session.CauseBFrames && d.cfg.LacksFFmpeg() {
+		a.Title += " The server has no ffmpeg to repair them."
+	}
 	if c != session.CauseNoICE {
 		return a, ok
 	}

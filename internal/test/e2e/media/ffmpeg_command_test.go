@@ -10,10 +10,11 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// The printed command survives large keyframes on a link that, unlike loopback, lets ffmpeg's socket buffer fill.
+// The start page's WHIP command survives large keyframes on a link that, unlike loopback, lets ffmpeg's socket buffer fill.
 func TestE2EPrintedFFmpegCommand(t *testing.T) {
 	lab := gatewaytest.NewLab(t)
 	server, client := lab.Namespace("server"), lab.Namespace("client")
@@ -23,15 +24,7 @@ func TestE2EPrintedFFmpegCommand(t *testing.T) {
 		t.Fatalf("tc: %v: %s", err, out)
 	}
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Host: "10.78.0.1", Namespace: server, Flags: []string{"--open"}})
-	var command string
-	gatewaytest.Eventually(t, "the node prints an ffmpeg command", func() bool {
-		for _, line := range node.Output() {
-			if rest, ok := strings.CutPrefix(line, "ffmpeg "); ok {
-				command = rest
-			}
-		}
-		return command != ""
-	})
+	command := strings.Join(ffmpegcmd.Publish("FILE", "any", node.URL+"/whip/demo"), " ")
 	dir := t.TempDir()
 	harness.FFmpeg(t, "-f", "lavfi", "-i", "testsrc2=s=1280x720:r=30,noise=alls=20", "-f", "lavfi", "-i", "sine", "-t", "3",
 		"-c:v", "libx264", "-preset", "ultrafast", "-crf", "18", "-f", "mp4", filepath.Join(dir, "FILE"))

@@ -19,7 +19,7 @@ func TestE2EDoctorAndPreflightReportFFmpeg(t *testing.T) {
 		doctor          []string
 		warning         string
 	}{
-		{"off", "", []string{"ok not in use"}, ""},
+		{"off", "", []string{"warning the node has no ffmpeg"}, ""},
 		{"off", "h264_nvenc", []string{"fault ffmpeg is not available"}, "--ffmpeg is off"},
 		{filepath.Join(t.TempDir(), "ffmpeg"), "", []string{"fault ffmpeg is not available"}, "no such file"},
 		{system, "", []string{"ok version", "libx264", "megapixels a second"}, ""},
