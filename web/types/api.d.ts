@@ -87,6 +87,14 @@ export interface Me {
   identity: string;
   name: string;
   grants: string[];
+  ffmpeg?: boolean;
+  rtmp?: string;
+}
+
+/** Why the tracks of an encoder are not converted: "no-ffmpeg" or "not-converted". */
+export interface Faults {
+  audio?: string;
+  video?: string;
 }
 
 export interface Cluster {

@@ -89,6 +89,7 @@ export interface PlayerEvents {
   /** `state`, `notice`, `error` or `protocol` has changed. */
   statechange: Event;
   layerschange: Event;
+  /** `info` or `warning` has changed. */
   infochange: Event;
   /** The browser allows no sound yet, so the video was muted. Unmute it on a click. */
   audioblocked: Event;
@@ -101,6 +102,8 @@ export class Player extends Emitter<PlayerEvents> {
   readonly state: PlayerState;
   /** Why there is no picture. */
   readonly notice: Notice | null;
+  /** Why there is no sound, although the publisher sends some. */
+  readonly warning: Notice | null;
   /** The response that caused the state, if one did. */
   readonly error: SluiceError | null;
   readonly protocol: 'webrtc' | 'hls';

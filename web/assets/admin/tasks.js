@@ -91,6 +91,7 @@ export class TaskDialog {
     }
     $input('task-private').disabled = !this.#secured;
     accessField().value = this.#secured ? TASKS[task].access : 'public';
+    show($('task-ffmpeg'), task !== 'meeting' && this.#page.me?.ffmpeg === false);
     show($('task-open'), !this.#secured);
     this.#dialog.showModal();
   }

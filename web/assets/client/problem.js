@@ -232,6 +232,16 @@ export function noticeForStatus(status) {
   return { title: advice.title, detail: '', next: advice.next };
 }
 
+/** The title of a notice for video that waiting will not bring. */
+export const UNPLAYABLE = 'This stream cannot be played.';
+
+/** @param {string} fault the audio's, from the room's info @returns {Notice} */
+export const noticeForLostAudio = (fault) => ({
+  title: 'This stream has no sound.',
+  detail: fault === 'no-ffmpeg' ? 'The server has no ffmpeg to convert its audio.' : 'The server cannot convert the format of its audio.',
+  next: fault === 'no-ffmpeg' ? 'Ask the operator to install ffmpeg.' : 'Ask the publisher for AAC or Opus.',
+});
+
 /**
  * Returns the notice for a lost connection.
  * @param {string} cause from watch()

@@ -9,7 +9,7 @@ import { endpoint } from '../client/options.js';
 import { pageLink } from '../shared/links.js';
 import { asProblem } from '../client/problem.js';
 import { Credentials } from '../shared/credentials.js';
-import { $, $input, NAME, cloneTemplate, copyOnClick, find, parseLocation, setText, show } from '../shared/ui.js';
+import { $, $input, $select, NAME, cloneTemplate, copyOnClick, find, parseLocation, setText, show } from '../shared/ui.js';
 import { KeyedList, count, drawPill } from '../shared/widgets.js';
 
 const REFRESH_MS = 3000;
@@ -69,6 +69,9 @@ async function loadStreams() {
 /** A refused token is not retried, because the node limits failed attempts by address. */
 let refused = false;
 
+/** @type {API.Me | null} tells what the node offers to encoders */
+let me = null;
+
 async function loadRooms() {
   if (refused) return;
   try {
@@ -80,6 +83,10 @@ async function loadRooms() {
     if (!refused) throw error;
   }
   show($('on-air'), !refused);
+  if (!refused && !me) {
+    me = await operator.me();
+    drawTools();
+  }
   show($('tools'), !refused);
 }
 
@@ -94,14 +101,33 @@ async function refresh() {
 }
 
 const chosenRoom = () => (NAME.test($input('name').value.trim()) ? $input('name').value.trim() : 'my-room');
-const whipURL = () => endpoint(base, 'whip', chosenRoom(), '');
 
-const ffmpegTemplate = $('ffmpeg').textContent ?? ''; // filled in by the gateway
-const ffmpegCommand = () => ffmpegTemplate.replace('WHIP_URL', whipURL);
+/** Returns what an encoder needs for the chosen protocol and room. */
+function encoderSettings() {
+  const { ffmpegRtmp = '', ffmpegWhip = '' } = $('tools').dataset; // filled in by the gateway
+  const key = me?.authentication === false ? 'any' : 'YOUR_STREAM_KEY';
+  if (me?.rtmp && $select('protocol').value === 'rtmp') {
+    const server = `${me.rtmp}/${chosenRoom()}`;
+    return { service: 'Custom', server, field: 'Stream key', help: 'This sends a test picture and a tone.', command: `${ffmpegRtmp} -f flv "${server}/${key}"` };
+  }
+  const server = endpoint(base, 'whip', chosenRoom(), '');
+  return {
+    service: 'WHIP', server, field: 'Bearer token', command: ffmpegWhip.replace('YOUR_TOKEN', key).replace('WHIP_URL', () => server),
+    help: 'Version 8 or later. Replace input.mp4 with your file or device. If your version rejects -ts_buffer_size, remove that line.',
+  };
+}
 
 function drawTools() {
-  setText($('obs-url'), whipURL());
-  setText($('ffmpeg'), ffmpegCommand());
+  const { service, server, field, help, command } = encoderSettings();
+  show($('protocol'), Boolean(me?.rtmp));
+  show($('tools-rtmp'), me !== null && !me.rtmp);
+  show($('tools-ffmpeg'), me?.ffmpeg === false && service !== 'WHIP');
+  setText($('obs-service'), service);
+  setText($('obs-url'), server);
+  setText($('obs-field'), field);
+  setText($('obs-key'), me?.authentication === false ? 'any text' : 'from New broadcast');
+  setText($('ffmpeg-help'), help);
+  setText($('ffmpeg'), command);
 }
 
 $('go').addEventListener('submit', (event) => {
@@ -109,8 +135,9 @@ $('go').addEventListener('submit', (event) => {
   location.href = pageLink(base, event.submitter?.getAttribute('value') ?? 'play', $input('name').value.trim());
 });
 $('name').addEventListener('input', drawTools);
-copyOnClick($('copy-obs'), whipURL);
-copyOnClick($('copy-ffmpeg'), ffmpegCommand);
+$('protocol').addEventListener('change', drawTools);
+copyOnClick($('copy-obs'), () => encoderSettings().server);
+copyOnClick($('copy-ffmpeg'), () => encoderSettings().command);
 document.addEventListener('visibilitychange', refresh);
 setInterval(refresh, REFRESH_MS);
 drawTools();

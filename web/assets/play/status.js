@@ -3,6 +3,7 @@
  * @module
  */
 /** @import { Notice } from '../client/problem.js' */
+import { UNPLAYABLE } from '../client/problem.js';
 import { $, setText, show } from '../shared/ui.js';
 
 /** @type {Record<string, string>} */
@@ -25,7 +26,10 @@ export class PlayerStatus {
   constructor(player) {
     this.#player = player;
     player.addEventListener('statechange', () => { if (player.state !== 'failed') this.#set(player.notice); });
-    player.addEventListener('infochange', () => drawInfo(player.info));
+    player.addEventListener('infochange', () => {
+      drawInfo(player.info);
+      drawWarning(player.warning);
+    });
     for (const type of ['load', 'error']) {
       $('poster').addEventListener(type, () => {
         show($('poster'), type === 'load');
@@ -58,7 +62,9 @@ export class PlayerStatus {
   }
 
   #draw() {
-    const [phase, label] = [this.#phase, LABELS[this.#player.state]];
+    const [phase, state] = [this.#phase, this.#player.state];
+    const unplayable = this.#notice?.title === UNPLAYABLE;
+    const label = LABELS[unplayable && state !== 'audio-only' ? 'failed' : state];
     const offer = ['waiting', 'connected', 'stalled'].includes(phase) ? this.#offer : null;
     const notice = offer ?? this.#notice;
     if (!['stopped', 'connecting', 'connected'].includes(phase)) show($('still'), false);
@@ -71,7 +77,7 @@ export class PlayerStatus {
     show($('choices'), offer !== null);
     show($('again'), phase === 'retrying' || (phase === 'refused' && !notice?.askToken));
     show($('token-form'), phase === 'refused' && Boolean(notice?.askToken));
-    show($('pulse'), phase !== 'refused' && !offer);
+    show($('pulse'), phase !== 'refused' && !offer && !unplayable);
     if (notice) {
       setText($('notice-title'), notice.title ?? '');
       setText($('notice-detail'), notice.detail ?? '');
@@ -87,6 +93,13 @@ function keepFrame() {
   const still = Object.assign($('still', HTMLCanvasElement), { width: video.videoWidth, height: video.videoHeight });
   still.getContext('2d')?.drawImage(video, 0, 0);
   show(still, true);
+}
+
+/** Says why there is no sound. style.css then hides the controls for it. @param {Notice | null} warning */
+function drawWarning(warning) {
+  document.body.classList.toggle('soundless', warning !== null);
+  setText($('warning-title'), warning?.title ?? '');
+  setText($('warning-detail'), warning ? `${warning.detail} ${warning.next}` : '');
 }
 
 /** @param {import('../../types/sluice.js').StreamInfo} info */

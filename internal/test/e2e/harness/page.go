@@ -135,7 +135,7 @@ func (p Page) Chat(text string) {
 // NoAPIRequest holds in a page that has received no response from the control API.
 // Reports of its HLS playback and successful requests for the room's title do not count.
 const NoAPIRequest = `!performance.getEntriesByType('resource').some((entry) => entry.name.includes('/v1/') && !entry.name.endsWith('/hls/stats') &&
-	!(entry.name.endsWith('/info') && entry.responseStatus === 200))`
+	!(new URL(entry.name).pathname.endsWith('/info') && entry.responseStatus === 200))`
 
 // SubmitToken enters a token into the page's form.
 func (p Page) SubmitToken(token string) {

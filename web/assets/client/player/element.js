@@ -15,6 +15,7 @@ img { background: #000; pointer-events: none; }
 div { position: absolute; inset: 0; display: grid; place-content: center; justify-items: center; gap: 12px; padding: 16px; pointer-events: none; }
 p { margin: 0; max-width: 30em; padding: 10px 16px; border-radius: 10px; background: rgb(0 0 0 / 75%); text-align: center; white-space: pre-line; }
 p::first-line { font-weight: 600; }
+[part=warning] { position: absolute; inset: 12px 12px auto; width: fit-content; margin: auto; font-size: 13px; }
 p:empty { position: absolute; padding: 0; }
 button { padding: 12px 24px; border: 0; border-radius: 99px; background: #fff; color: #12181d; font: inherit; font-weight: 600; cursor: pointer; pointer-events: auto; }
 button:focus-visible { outline: 2px solid #fff; outline-offset: 2px; }`;
@@ -26,6 +27,12 @@ function createPart(tag, name) {
   return element;
 }
 
+/** @param {HTMLElement} part @param {Partial<Public.Notice> | null} [notice] */
+function writeNotice(part, notice) {
+  const text = [notice?.title, notice?.detail].filter(Boolean).join('\n');
+  if (text !== part.textContent) part.textContent = text;
+}
+
 // Frameworks also import the client on the server, which has no DOM.
 const Base = globalThis.HTMLElement ?? Object;
 
@@ -35,6 +42,7 @@ export class PlayerElement extends Base {
   #video = createPart('video', 'video');
   #poster = createPart('img', 'poster');
   #notice = createPart('p', 'notice');
+  #warning = createPart('p', 'warning');
   #button = createPart('button', 'button');
   /** @type {Player | null} */
   #player = null;
@@ -50,10 +58,10 @@ export class PlayerElement extends Base {
     const [root, sheet, overlay] = [this.attachShadow({ mode: 'open' }), new CSSStyleSheet(), document.createElement('div')];
     sheet.replaceSync(STYLE); // a Content-Security-Policy may forbid a style element
     root.adoptedStyleSheets = [sheet];
-    overlay.append(this.#notice, this.#button);
+    overlay.append(this.#notice, this.#warning, this.#button);
     root.append(this.#video, this.#poster, overlay);
     Object.assign(this.#poster, { alt: '', referrerPolicy: 'no-referrer', onload: () => this.#draw() });
-    this.#notice.setAttribute('role', 'status');
+    for (const part of [this.#notice, this.#warning]) part.setAttribute('role', 'status');
     this.#video.addEventListener('volumechange', () => this.#draw());
     this.#button.addEventListener('click', () => {
       if (this.#audioBlocked) this.#video.muted = false;
@@ -128,7 +136,7 @@ export class PlayerElement extends Base {
   }
 
   #draw() {
-    const { state = 'closed', notice, info } = this.#player ?? {};
+    const { state = 'closed', notice, warning, info } = this.#player ?? {};
     const controls = !this.hasAttribute('nocontrols');
     const hasPicture = ['playing', 'stalled', 'reconnecting'].includes(state);
     const poster = this.getAttribute('poster') ?? info?.poster;
@@ -136,12 +144,12 @@ export class PlayerElement extends Base {
     this.#poster.hidden = !poster || !this.#poster.naturalWidth || hasPicture || state === 'audio-only'; // it would cover the controls
     this.#video.controls = controls && (hasPicture || state === 'audio-only');
     this.#video.ariaLabel = info?.title || 'Live stream';
-    const text = this.#invalid || [notice?.title, notice?.detail].filter(Boolean).join('\n');
-    if (text !== this.#notice.textContent) this.#notice.textContent = text;
+    writeNotice(this.#notice, this.#invalid ? { title: this.#invalid } : notice);
+    writeNotice(this.#warning, warning);
     this.#audioBlocked &&= this.#video.muted;
     /** @type {Record<string, string>} */
     const actions = { paused: 'Play', failed: 'Try again' };
-    this.#button.textContent = actions[state] ?? (this.#audioBlocked && this.#video.controls ? 'Tap for sound' : '');
+    this.#button.textContent = actions[state] ?? (this.#audioBlocked && this.#video.controls && !warning ? 'Tap for sound' : '');
     this.#button.hidden = !controls || !this.#button.textContent;
   }
 }

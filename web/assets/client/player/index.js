@@ -5,6 +5,7 @@
 /** @import * as Public from '../../../types/sluice.js' */
 import { SOURCE, menuName } from '../layers.js';
 import { checkName, serverURL } from '../options.js';
+import { noticeForLostAudio } from '../problem.js';
 import { TokenSource } from '../tokensource.js';
 import { InfoReader } from './info.js';
 import { LATENCIES } from './latency.js';
@@ -26,6 +27,8 @@ export class Player extends EventTarget {
   #closed = new AbortController();
   /** @type {Public.StreamInfo} */
   #info = { title: '', poster: '', audience: 0 };
+  #audioFault = '';
+  #wasSilent = false;
 
   /** @param {Public.PlayerOptions} options */
   constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', latency, fit = true, autoplay = true }) {
@@ -44,7 +47,7 @@ export class Player extends EventTarget {
     this.#playback = new Playback({ base, room, publication, mode, region, latency: latency ?? '', token: () => this.#tokens.get(), video, fit });
     this.#reader = new InfoReader(base, room);
     this.#followPlayback();
-    this.#monitor = new Monitor(this.#playback, () => this.#fire('statechange'), this.#closed.signal);
+    this.#monitor = new Monitor(this.#playback, () => this.#onPhase(), this.#closed.signal);
     this.#followBrowser();
     queueMicrotask(() => this.#begin()); // after the caller has added its listeners
   }
@@ -58,6 +61,10 @@ export class Player extends EventTarget {
 
   get notice() {
     return this.#monitor.notice;
+  }
+
+  get warning() {
+    return this.#audioFault ? noticeForLostAudio(this.#audioFault) : null;
   }
 
   get error() {
@@ -156,6 +163,19 @@ export class Player extends EventTarget {
     this.#tokens.get().then((token) => this.#readInfo(token), () => {}); // play() will report the failure
   }
 
+  #onPhase() {
+    if (['stalled', 'stopped', 'refused'].includes(this.#monitor.phase)) this.#setAudioFault(''); // the next stream may differ
+    this.#fire('statechange');
+  }
+
+  /** Keeps the info current for HLS, which has no events, and while the gateway may have a reason for missing audio. */
+  #onProgress() {
+    const { silent } = this.#monitor;
+    if (silent !== this.#wasSilent && (silent || this.#audioFault)) this.#reader.hasten(this.#info.audience);
+    this.#wasSilent = silent;
+    if ((this.#playback.hls || silent || this.#audioFault) && this.#isConnected() && !document.hidden) this.#readInfo();
+  }
+
   #isConnected() {
     return this.#playback.state === 'connected' || this.#playback.state === 'interrupted';
   }
@@ -182,7 +202,7 @@ export class Player extends EventTarget {
       const live = video.srcObject ? /** @type {MediaStream} */ (video.srcObject).active : playback.hls && video.readyState > 0 && !video.ended;
       if (video.paused && video.isConnected && live && playback.state === 'connected' && !playback.webrtc?.moving) this.pause();
     }, listening);
-    video.addEventListener('timeupdate', () => { if (playback.hls && this.#isConnected() && !document.hidden) this.#readInfo(); }, listening);
+    video.addEventListener('timeupdate', () => this.#onProgress(), listening);
     // End the session with the page, and restart it if the page returns from the back/forward cache.
     window.addEventListener('pagehide', () => playback.stop(), listening);
     window.addEventListener('pageshow', (event) => { if (event.persisted && !this.#paused) this.play(); }, listening);
@@ -203,9 +223,20 @@ export class Player extends EventTarget {
   }
 
   async #readInfo(token = this.#tokens.current) {
-    const info = await this.#reader.read(token);
+    const { publication } = this.#playback;
+    const info = await this.#reader.read(token, publication);
+    if (!info) return;
+    const { title, poster, audience, faults } = info;
     // A WebRTC session has events with a newer count.
-    if (info) this.#setInfo(this.#playback.hls && this.#isConnected() ? info : { title: info.title, poster: info.poster });
+    this.#setInfo(this.#playback.hls && this.#isConnected() ? { title, poster, audience } : { title, poster });
+    if (publication === this.#playback.publication && !this.#paused) this.#setAudioFault(faults.audio ?? '');
+  }
+
+  /** @param {string} fault */
+  #setAudioFault(fault) {
+    if (fault === this.#audioFault) return;
+    this.#audioFault = fault;
+    this.#fire('infochange');
   }
 
   /** @param {Partial<Public.StreamInfo>} change */

@@ -1,7 +1,9 @@
 /**
- * A room's title, poster and audience.
+ * A room's title, poster and audience, and the faults of its stream.
  * @module
  */
+/** @import { Faults } from '../../../types/api.js' */
+/** @import { StreamInfo } from '../../../types/sluice.js' */
 import { fetchWithToken } from '../token.js';
 
 const TIMEOUT_MS = 8000;
@@ -23,18 +25,28 @@ export class InfoReader {
     this.#nextAt = 0;
   }
 
-  /** @param {string} token @returns {Promise<import('../../../types/sluice.js').StreamInfo | null>} null if it is too early, or on any failure */
-  async read(token) {
+  /** Allows the next read soon, at a time that differs between the viewers. @param {number} audience */
+  hasten(audience) {
+    if (this.#nextAt < Infinity) this.#nextAt = Math.min(this.#nextAt, performance.now() + Math.random() * audience * PER_VIEWER_MS);
+  }
+
+  /**
+   * @param {string} token
+   * @param {string} [publication] whose faults to return; by default the program's
+   * @returns {Promise<(StreamInfo & {faults: Faults}) | null>} null if it is too early, or on any failure
+   */
+  async read(token, publication = '') {
     if (performance.now() < this.#nextAt) return null;
     this.#nextAt = performance.now() + INTERVAL_MS;
+    const url = this.#url + (publication && `?${new URLSearchParams({ publication })}`);
     try {
       // The browser's copy may be from before this viewer connected.
-      const response = await fetchWithToken(this.#url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
+      const response = await fetchWithToken(url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
       if (response.status >= 400 && response.status < 500 && ![408, 429].includes(response.status)) this.#nextAt = Infinity; // the gateway limits failed requests
       if (!response.ok) return null;
-      const { title = '', poster = '', audience = 0 } = await response.json();
+      const { title = '', poster = '', audience = 0, faults = {} } = await response.json();
       this.#nextAt += audience * PER_VIEWER_MS;
-      return { title, poster, audience };
+      return { title, poster, audience, faults };
     } catch {
       return null;
     }

@@ -34,6 +34,7 @@ export class Monitor {
   #last = { packets: -1, videoPackets: -1 };
   #pollsWithoutMedia = 0;
   #pollsWithoutVideo = 0;
+  #pollsWithoutAudio = 0;
   #diagnosing = false;
   phase = 'idle';
   soundOnly = false;
@@ -53,6 +54,11 @@ export class Monitor {
     });
     const timer = setInterval(() => this.#detectStall(), POLL_MS);
     signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  /** Whether WebRTC delivers video, but no audio. */
+  get silent() {
+    return this.#pollsWithoutAudio >= STALL_POLLS;
   }
 
   /** @param {string} phase @param {Notice | null} [notice] @param {{soundOnly?: boolean, problem?: Problem | null}} [more] */
@@ -107,12 +113,14 @@ export class Monitor {
   async #detectStall() {
     const phase = this.phase;
     if (!this.#hasPlayed()) {
-      this.#pollsWithoutMedia = this.#pollsWithoutVideo = 0;
+      this.#pollsWithoutMedia = this.#pollsWithoutVideo = this.#pollsWithoutAudio = 0;
       return;
     }
     const { packets, videoPackets } = await this.#progress();
     this.#pollsWithoutVideo = videoPackets === this.#last.videoPackets ? this.#pollsWithoutVideo + 1 : 0;
     this.#pollsWithoutMedia = packets === this.#last.packets ? this.#pollsWithoutMedia + 1 : 0;
+    const onlyVideo = !this.#player.hls && this.#pollsWithoutVideo === 0 && packets - videoPackets === this.#last.packets - this.#last.videoPackets;
+    this.#pollsWithoutAudio = onlyVideo ? this.#pollsWithoutAudio + 1 : 0;
     this.#last = { packets, videoPackets };
     if (this.#player.state !== 'connected' || this.phase !== phase) return;
     if (this.#pollsWithoutMedia >= STALL_POLLS && phase === 'playing') this.#set('stalled', this.#player.hls ? BUFFERING : STALLED);

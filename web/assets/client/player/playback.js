@@ -6,7 +6,7 @@
 import { note } from '../connection.js';
 import { engineFor, fetchIndex, indexURL } from './hlsindex.js';
 import { HLSPlayer } from './hlsplayer.js';
-import { asProblem } from '../problem.js';
+import { UNPLAYABLE, asProblem } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
 import { received } from '../stats.js';
 import { endpoint } from '../options.js';
@@ -17,8 +17,10 @@ const RECHECK_MS = 30000; // how long to remember that HLS is no alternative
 const MIN_RATE_MS = 500; // the shortest time over which rates are measured, however often callers ask
 /** These 503 responses end by themselves within seconds, and would affect HLS too. */
 const BRIEF_OUTAGES = ['starting', 'stopping', 'node-unreachable', 'registry-unavailable', 'auth-unavailable'];
+/** Causes that lie in the format of the video. */
+const FORMAT_CAUSES = ['b-frames', 'codec-refused', 'profile-differs'];
 /** Causes for which a connected session shows no video, although HLS may. */
-const NO_VIDEO_CAUSES = ['b-frames', 'codec-refused', 'profile-differs', 'media-blocked', 'path-mtu'];
+const NO_VIDEO_CAUSES = [...FORMAT_CAUSES, 'media-blocked', 'path-mtu'];
 
 /**
  * Returns why a change of the WebRTC player's state calls for HLS, or '' if it does not.
@@ -107,6 +109,11 @@ export class Playback extends EventTarget {
     return this.hls ? this.#indexURL : this.#whepURL();
   }
 
+  /** '' for the program. */
+  get publication() {
+    return this.#publication;
+  }
+
   get state() {
     return this.#active.state;
   }
@@ -165,7 +172,7 @@ export class Playback extends EventTarget {
   async diagnose() {
     const notice = await this.webrtc?.diagnose() ?? null;
     if (this.webrtc?.state === 'connected' && NO_VIDEO_CAUSES.includes(this.webrtc.cause)) this.#fallBack(this.webrtc.cause.replaceAll('-', ' '));
-    return notice;
+    return notice && FORMAT_CAUSES.includes(this.#webrtc.cause) ? { ...notice, title: UNPLAYABLE, detail: notice.title } : notice;
   }
 
   /** @param {Change} change */

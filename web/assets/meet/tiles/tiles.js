@@ -2,6 +2,7 @@
  * The video tiles of a call. Only those of the current page, and those that play audio, are in the document.
  * @module
  */
+import { EncoderFaults, faultText } from '../faults.js';
 import { grid, stage } from './layout.js';
 import { PAGER_HEIGHT, Pager } from './pager.js';
 import { Paging, pageSize } from './paging.js';
@@ -71,6 +72,7 @@ export class Tiles {
   /** @type {Set<string>} the tiles that hold a video element of the call, which decides when they go */
   #playing = new Set();
   #meeting;
+  #faults;
   #paging = new Paging();
   #pager = new Pager((index) => {
     this.#paging.index = index;
@@ -81,6 +83,7 @@ export class Tiles {
   /** @param {import('../meeting.js').Meeting} meeting */
   constructor(meeting) {
     this.#meeting = meeting;
+    this.#faults = new EncoderFaults(meeting);
     new ResizeObserver(() => this.#redraw()).observe(this.#area);
     meeting.on('start', () => this.#redraw()); // or the call would choose the videos itself
     meeting.onCall('videoadded', ({ detail: { id, video } }) => {
@@ -175,6 +178,7 @@ export class Tiles {
     setText(part('.avatar'), initials(view.person ?? view.name));
     setText(part('.tile-note'), noteOf(view));
     show(part('.tile-paused'), view.paused && view.videoOn && !view.muted.video);
+    setText(part('.tile-fault'), faultText(this.#faults.of(view.id)));
     part('.tile-muted').toggleAttribute('hidden', (view.microphone && !view.muted.audio) || kind === 'screen');
     show(part('.tile-hand'), view.hand);
     const pin = part('.pin');
