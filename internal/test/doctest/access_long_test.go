@@ -6,9 +6,8 @@ import "testing"
 
 func TestManualAccess(t *testing.T) {
 	p := openPage(t, "docs/access.md", "Use the API")
-	key := p.value("sluice init >/dev/null; cat admin.txt")
-	p.sh("KEY=" + key)
-	p.serve("--public-rooms")
+	key := p.initialize()
+	p.serveWith("public-rooms")
 	p.run("api()")
 	p.run(`"public":true`, `"public":true`)
 	p.offer(409, local+"/whep/live-1", "") // admitted, but nothing is live

@@ -12,6 +12,8 @@ import (
 func TestManualAccessSetups(t *testing.T) {
 	p := openPage(t, "docs/access.md", "Secure the node", "Public rooms", "Passwords", "Invites", "Members", "Kick, lock and mute")
 	p.run("sluice init")
+	p.sh("cp sluice.yaml initial.yaml")
+	p.configure("auth-key-file")
 	node := p.serve("--config")
 	// loadedKey returns the key in a shell variable, once the node has reloaded its file.
 	loadedKey := func(variable string) string {
@@ -67,7 +69,9 @@ func TestManualAccessSetups(t *testing.T) {
 
 	// The page's warning about a node without authentication.
 	node.stop()
-	p.node("sluice")
+	refused := p.spawn("sluice")
+	refused.await("Add --config sluice.yaml, or --open", blockTimeout)
+	p.node("sluice --open")
 	p.offer(401, local+"/whip/lecture", "")
 	p.call(200, "PATCH", local+"/v1/rooms/lecture", "", `{"password":null}`)
 	p.offer(201, local+"/whip/lecture", "")

@@ -17,6 +17,7 @@ import (
 func TestManualAuthentication(t *testing.T) {
 	p := openPage(t, "docs/authentication.md")
 	p.createCertificate()
+	p.initialize()
 	// admits checks that the node accepts the token for its room and no other, and stops it.
 	admits := func(node *terminal, token string) {
 		t.Helper()
@@ -26,11 +27,14 @@ func TestManualAuthentication(t *testing.T) {
 		node.stop()
 	}
 	p.save("text", "# token", "keys.txt")
-	admits(p.serve("--auth-token-file"), "Xk2v9fQm7T")
+	admits(p.serveWith("auth-token-file"), "Xk2v9fQm7T")
 	const sign = "sluice token --key-file jwt-secret.txt --room studio --publish --identity "
-	admits(p.serve("> jwt-secret.txt"), p.value(sign+"ann"))
-	admits(p.serve("genpkey"), strings.TrimSpace(p.run("token --key-file jwt-private.pem")))
-	admits(p.serve("month.jwt"), p.value("cat month.jwt"))
+	p.run("> jwt-secret.txt")
+	admits(p.serveWith("jwt-secret.txt"), p.value(sign+"ann"))
+	p.run("genpkey")
+	admits(p.serveWith("jwt-public.pem"), strings.TrimSpace(p.run("token --key-file jwt-private.pem")))
+	p.run("month.jwt")
+	admits(p.serveWith("auth-max-lifetime"), p.value("cat month.jwt"))
 
 	provider := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	p.serveApplication(func(w http.ResponseWriter, _ *http.Request) {
@@ -44,9 +48,10 @@ func TestManualAuthentication(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admits(p.serve("--auth-jwks"), signed)
+	admits(p.serveWith("auth-jwks"), signed)
 
-	node := p.serve("--auth-webhook")
+	p.run("> webhook-secret.txt")
+	node := p.serveWith("auth-webhook")
 	p.save("python", "serve_forever", "receiver.py")
 	p.start("receiver.py")
 	p.sh("until curl -s -o /dev/null http://127.0.0.1:8081; do sleep 0.1; done")
@@ -55,13 +60,13 @@ func TestManualAuthentication(t *testing.T) {
 	p.node(serveHTTPS + " --auth-key-file jwt-secret.txt")
 	ann, bob := p.value(sign+"ann"), p.value(sign+"bob")
 	session := p.offer(201, public+"/whip/studio", ann)
-	p.sh("TOKEN=operator-9f2c session=" + session + " NEWER=$(" + sign + "ann --ttl 2h)")
+	p.sh("SLUICE_TOKEN=operator-9f2c session=" + session + " NEWER=$(" + sign + "ann --ttl 2h)")
 	if out := p.run("/refresh"); strings.Contains(out, "/problems/") {
 		t.Errorf("got %s, want a refreshed session", out)
 	}
 	p.run(`"identity": "ann"`)
 	p.offer(401, public+"/whip/studio", bob)
-	p.sh(`ID=$(curl -fsS -H "Authorization: Bearer $TOKEN" ` + public + `/v1/revocations | jq -r '.items[] | select(.room == "studio").id')`)
+	p.sh(`ID=$(curl -fsS -H "Authorization: Bearer $SLUICE_TOKEN" ` + public + `/v1/revocations | jq -r '.items[] | select(.room == "studio").id')`)
 	p.run("-X DELETE")
 	p.offer(201, public+"/whip/studio/bob", bob)
 	p.offer(401, public+"/whip/studio", ann)

@@ -6,6 +6,6 @@ import "testing"
 
 func TestManualDirectCalls(t *testing.T) {
 	p := openPage(t, "docs/meetings.md", "Direct meetings")
-	p.node("sluice")
-	p.run("duo/direct", `"direct":"auto"`, `"reason":"no-peers"`)
+	p.startSecured()
+	p.run("duo/direct", `"reason":"no-peers"`)
 }

@@ -12,17 +12,13 @@ import (
 
 func TestManualHLS(t *testing.T) {
 	p := openPage(t, "docs/hls.md", "Turn HLS on", "Access")
-	node := p.node("sluice")
-	p.run(`"hls":true`, `"hls":"http://127.0.0.1:8080/hls/show/index.m3u8"`)
-	p.publish(local, "show", "none")
+	key := p.startSecured()
+	p.publishRTMP("show", p.run("--hls"), key)
+	p.sh("sluice rooms show show --json | jq -r .urls.hls", local+"/hls/show/index.m3u8")
 	p.run("show.mp4")
 	p.sh("ffprobe show.mp4 2>&1", "Video: h264", "Audio: aac")
-	node.stop()
 
-	key := p.createKeys()
-	p.node("sluice --auth-token-file keys.txt")
-	p.publish(local, "show", key)
-	p.sh("TOKEN=" + key)
+	p.sh("sluice rooms update show --no-public; TOKEN=" + key)
 	url := regexp.MustCompile(`http://[^"]+\?key=[^"]+`).FindString(p.run("ttl=", `"expires":"`))
 	p.sh("ffprobe '"+url+"' 2>&1", "Video: h264", "Audio: aac")
 }

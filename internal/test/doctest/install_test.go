@@ -16,13 +16,12 @@ func TestManualUpgrading(t *testing.T) {
 	}
 	key := p.createKeys()
 	p.sh(`echo 'auth-token-file: keys.txt' >sluice.yaml; mkdir new; ln -s "$(command -v sluice)" new/sluice`)
-	const serve = "sluice --config sluice.yaml"
-	node := p.node(serve)
+	node := p.node(serveConfig)
 	p.call(201, "POST", local+"/v1/rooms", key, `{"name":"before"}`)
 	p.run("cluster/snapshot", `\bok\b`)
 
 	node.stop()
-	node = p.spawn(serve)
+	node = p.spawn(serveConfig)
 	p.run("--version", `(?m)sluice \S+`)
 	p.call(200, "GET", local+"/v1/rooms/before", key, "")
 	p.run("cluster status", `up +leader`)
@@ -31,7 +30,7 @@ func TestManualUpgrading(t *testing.T) {
 
 	node.stop()
 	p.run("cluster recover", "Restored rooms: 1,")
-	p.node(serve)
+	p.node(serveConfig)
 	p.call(200, "GET", local+"/v1/rooms/before", key, "")
 	p.call(404, "GET", local+"/v1/rooms/after", key, "")
 }

@@ -11,12 +11,12 @@ import (
 
 func TestManualKafka(t *testing.T) {
 	p := openPage(t, "docs/analytics.md", "Kafka")
-	p.skip("kafka-1.example.org", "it needs brokers with public certificates")
+	key := p.initialize()
 	backlog := p.take("sh", "mkdir backlog")
 
 	// Without a broker, the events stay in the outbox.
-	node := p.serve("sluice --kafka-brokers localhost:9092")
-	publisher := p.publish(local, "demo", "none")
+	node := p.serveWith("localhost:9092")
+	publisher := p.publish(local, "demo", key)
 	publisher.stop()
 	node.stop()
 	node.expect("stay on this node")

@@ -7,8 +7,8 @@ import "testing"
 func TestManualDoctor(t *testing.T) {
 	p := openPage(t, "docs/monitoring.md")
 	p.skip("systemd-run", "it needs systemd and a container engine")
-	p.createKeys()
-	p.examine(p.take("sh", "doctor --http"))
+	p.initialize()
+	p.examine(p.take("sh", "doctor --config"))
 	key := p.useHTTPS()
 	p.node("sluice")
 	session := p.offer(201, public+"/whip/demo", key)

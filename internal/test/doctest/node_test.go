@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -155,6 +156,23 @@ func (m *machine) value(script string) string {
 	return strings.TrimSpace(m.sh(script))
 }
 
+// serveConfig starts a node as the guides do.
+const serveConfig = "sluice --config sluice.yaml"
+
+// initialize follows the README's first broadcast up to the start of the node, and returns the admin key.
+func (m *machine) initialize() string {
+	m.t.Helper()
+	return m.value("sluice init >/dev/null; cp sluice.yaml initial.yaml; " + exportToken + "; cat admin.txt")
+}
+
+// startSecured starts the node of the README's first broadcast, and returns the admin key.
+func (m *machine) startSecured() string {
+	m.t.Helper()
+	key := m.initialize()
+	m.node(serveConfig)
+	return key
+}
+
 // createKeys creates the two files of docs/production.md and returns the operator's key.
 func (m *machine) createKeys() string {
 	m.t.Helper()
@@ -186,4 +204,12 @@ func (m *machine) publish(base, room, token string) *terminal {
 		-g 25 -c:a libopus -ar 48000 -ac 2 -f whip -authorization ` + token + " " + base + "/whip/" + room)
 	m.awaitLive(base+"/v1/rooms/"+room, token, "H264", "opus")
 	return term
+}
+
+// publishRTMP starts Debian's ffmpeg with the stream key in a command's output, and waits until the room is live.
+func (m *machine) publishRTMP(room, output, adminKey string) {
+	m.t.Helper()
+	m.spawn(debianFFmpeg + `ffmpeg -re -f lavfi -i testsrc2=size=160x90 -re -f lavfi -i sine -c:v libx264 -tune zerolatency -g 25 -c:a aac \
+		-f flv rtmp://127.0.0.1/` + room + "/" + regexp.MustCompile(`sluicekey_[\w-]+`).FindString(output))
+	m.awaitLive(local+"/v1/rooms/"+room, adminKey, "H264", "opus")
 }

@@ -76,6 +76,20 @@ func (p *page) serve(part string) *terminal {
 	return p.node(p.take("sh", part))
 }
 
+// configure sets the lines of the yaml block that contains part in the file that initialize wrote.
+func (p *page) configure(part string) {
+	p.t.Helper()
+	p.save("yaml", part, "changes.yaml")
+	p.sh(`awk -F: '!seen[$1]++' changes.yaml initial.yaml >sluice.yaml`)
+}
+
+// serveWith starts a node with the settings that contain part, like configure.
+func (p *page) serveWith(part string) *terminal {
+	p.t.Helper()
+	p.configure(part)
+	return p.node(serveConfig)
+}
+
 // skip states why the sh block that contains part cannot run. TestShellSyntax still
 // checks it.
 func (p *page) skip(part, reason string) {

@@ -7,9 +7,9 @@ import "testing"
 // The tests of internal/analytics/parquet run the page's SQL.
 func TestManualParquet(t *testing.T) {
 	p := openPage(t, "docs/analytics.md", "Parquet")
-	p.skip("s3://example", "it needs an account at Amazon")
-	p.serve("--analytics-store events")
-	p.publish(local, "demo", "none")
+	key := p.initialize()
+	p.serveWith("analytics-store: events")
+	p.publish(local, "demo", key)
 	p.sh("until ls events/*/*.parquet; do sleep 0.2; done")
 	p.run("duckdb", `session\.started.*demo.*publisher`)
 }

@@ -6,6 +6,6 @@ import "testing"
 
 func TestManualPlayerReports(t *testing.T) {
 	p := openPage(t, "docs/clients.md", "Player reports")
-	p.node("sluice")
-	p.run("hls/stats", `"hls":true`, `{"interval_ms":5000}`)
+	p.startSecured()
+	p.run("hls/stats", `{"interval_ms":5000}`)
 }

@@ -12,7 +12,7 @@ import (
 
 func TestManualOBS(t *testing.T) {
 	p := openPage(t, "docs/publishing.md", "OBS")
-	p.node("sluice init\nsluice --config sluice.yaml")
+	p.startSecured()
 	key := regexp.MustCompile(`sluicekey_demo_[\w-]+`).FindString(p.run("keys create"))
 	p.offer(201, local+"/whip/demo", key)
 	p.offer(201, local+"/whip/demo/stage", key)
@@ -28,7 +28,8 @@ func TestManualFFmpeg(t *testing.T) {
 		ffmpeg -f lavfi -i testsrc2=size=160x90:rate=30:duration=2 -f lavfi -i sine=duration=2 -c:v libx264 -c:a aac input.mp4
 		ffmpeg -i input.mp4 -c:v libx264 -bf 0 -c:a copy ready.mp4`)
 	camera := p.spawn("python3 camera.py")
-	node := p.node("sluice")
+	key := p.initialize()
+	node := p.node(serveConfig)
 	p.run("-muxers", "WHIP")
 	p.run("ffprobe", regexp.QuoteMeta(p.take("text", "codec_name")))
 	camera.await("listening", blockTimeout)
@@ -40,37 +41,38 @@ func TestManualFFmpeg(t *testing.T) {
 	}
 	for room, ffmpeg := range publishers {
 		ffmpeg.await(`time=00:00:(0[4-9]|[1-5])`, testwait.HangGuard)
-		p.awaitLive(local+"/v1/rooms/"+room, "", "H264", "opus")
+		p.awaitLive(local+"/v1/rooms/"+room, key, "H264", "opus")
 		ffmpeg.stop()
 	}
 	publishers["file"].expect("Failed to dispose resource, ret=-5") // as the page says
 	camera.stop()
 
 	p.start("while sleep")
-	p.awaitLive(demo, "", "H264", "opus")
+	p.awaitLive(demo, key, "H264", "opus")
 	node.stop()
-	p.node("sluice")
-	p.awaitLive(demo, "", "H264", "opus")
+	p.node(serveConfig)
+	p.awaitLive(demo, key, "H264", "opus")
 }
 
 func TestManualGStreamer(t *testing.T) {
 	p := openPage(t, "docs/publishing.md", "GStreamer")
 	p.skip("whipclientsink", "Debian does not package gst-plugins-rs")
 	p.skip("whepsrc", "Debian does not package gst-plugins-rs")
-	p.serve("--media")
+	key := p.initialize()
+	p.serveWith("media")
 
 	vp8 := p.start("vp8enc")
-	p.awaitLive(local+"/v1/rooms/vp8", "", "VP8")
+	p.awaitLive(local+"/v1/rooms/vp8", key, "VP8")
 	vp8.stop()
 	p.start("x264enc")
-	p.awaitLive(demo, "", "H264", "opus")
+	p.awaitLive(demo, key, "H264", "opus")
 
 	p.save("python", "webrtcbin", "play.py")
 	player := p.start("play.py")
-	p.awaitBody(demo, "", `"viewers":1`)
+	p.awaitBody(demo, key, `"viewers":1`)
 	testwait.Eventually(t, "ten distinct decoded frames", func() bool {
 		return p.value(`sleep 0.2; { md5sum frame-*.jpg || true; } 2>/dev/null | cut -c-32 | sort -u | sed -n '10s/.*/yes/p'`) == "yes"
 	})
 	player.signal(syscall.SIGINT)
-	p.awaitBody(demo+"/sessions?state=ended", "", `"cause":"deleted"`)
+	p.awaitBody(demo+"/sessions?state=ended", key, `"cause":"deleted"`)
 }

@@ -41,9 +41,18 @@ func TestManualREADME(t *testing.T) {
 
 	p.serve("sluice init")
 	key := p.value("cat admin.txt")
-	p.call(201, "POST", local+"/v1/rooms", key, `{"name":"demo","public":true}`)
+	p.run(exportToken)
+	p.sh("sluice rooms create demo --public")
+	p.run("sluice doctor", `ok +media`, `ok +ffmpeg`)
 	p.offer(401, local+"/whip/demo", "")
 	p.spawn(strings.Replace(publish, "/demo", "/demo/"+key, 1))
 	p.awaitLive(demo, key, "H264", "opus")
 	p.offer(201, local+"/whep/demo", "")
+}
+
+func TestManualConcepts(t *testing.T) {
+	p := openPage(t, "docs/concepts.md")
+	p.sh("sluice init")
+	p.serve(serveConfig)
+	p.run(exportToken)
 }

@@ -6,9 +6,10 @@ import "testing"
 
 func TestManualRTSP(t *testing.T) {
 	p := openPage(t, "docs/rtsp.md")
-	p.serve("--rtsp")
-	p.run(`"rtsp":true`, `"rtsp":"rtsp://127.0.0.1:8554/show"`)
-	p.publish(local, "show", "none")
+	key := p.initialize()
+	p.serveWith("rtsp")
+	p.publishRTMP("show", p.run("--rtsp"), key)
+	p.sh("sluice rooms show show --json | jq -r .urls.rtsp", "rtsp://127.0.0.1:8554/show")
 	p.run("show.mkv")
 	p.sh("ffprobe show.mkv 2>&1", "Video: h264", "Audio: opus")
 }

@@ -9,7 +9,7 @@ import (
 
 func TestManualStreamKeys(t *testing.T) {
 	p := openPage(t, "docs/access.md", "Stream keys")
-	p.node("sluice")
+	p.startSecured()
 	secret := regexp.MustCompile(`sluicekey_studio_\w+`).FindString(p.run("keys create"))
 	p.offer(201, local+"/whip/studio", secret)
 	p.run("keys delete", "was deleted")

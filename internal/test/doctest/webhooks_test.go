@@ -19,8 +19,9 @@ import (
 
 func TestManualWebhooks(t *testing.T) {
 	p := openPage(t, "docs/webhooks.md")
+	p.initialize()
 	key := p.useHTTPS()
-	p.sh(`export SLUICE_WEBHOOK_TRIES=1
+	p.sh(exportToken + ` SLUICE_WEBHOOK_TRIES=1
 		for name in a b; do echo "whsec_$(openssl rand -base64 32)" >/etc/sluice/$name-secrets; done`)
 	var refuse atomic.Bool
 	var accepted atomic.Int64
@@ -40,12 +41,13 @@ func TestManualWebhooks(t *testing.T) {
 		testwait.Eventually(t, fmt.Sprint(want, " accepted webhooks"), func() bool { return accepted.Load() == want })
 	}
 
-	node := p.serve("--webhook-endpoint-secrets")
+	node := p.serveWith("webhook-endpoint-secrets")
 	ping := p.take("sh", "webhooks/test")
 	p.sh(ping)
 	awaitAccepted(2)
 	node.stop()
-	p.serve("--webhook-secret-file")
+	p.run("chmod 600")
+	p.serveWith("webhook-secret-file")
 	p.sh(ping)
 	awaitAccepted(3)
 
@@ -56,7 +58,7 @@ func TestManualWebhooks(t *testing.T) {
 	}
 	refuse.Store(false)
 	p.run("| jq", `"reason": "refused"`, `"type": "message"`)
-	p.sh(`ID=$(curl -fsS -H "Authorization: Bearer $TOKEN" ` + public + `/v1/webhooks/dead | jq -r '.items[0].id')`)
+	p.sh(`ID=$(curl -fsS -H "Authorization: Bearer $SLUICE_TOKEN" ` + public + `/v1/webhooks/dead | jq -r '.items[0].id')`)
 	if out := p.run("/replay"); strings.Contains(out, "/problems/") {
 		t.Errorf("got %s, want two replays", out)
 	}
