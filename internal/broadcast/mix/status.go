@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
 	"github.com/sluicemedia/sluice/sfu"
@@ -66,6 +67,9 @@ var reasons = []struct {
 }
 
 func reasonOf(err error) Reason {
+	if errors.Is(err, memory.ErrShort) { // a process was refused or killed
+		return ReasonOverloaded
+	}
 	for _, r := range reasons {
 		if errors.Is(err, r.err) {
 			return r.reason
