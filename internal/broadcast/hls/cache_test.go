@@ -2,11 +2,14 @@ package hls
 
 import (
 	"math/rand/v2"
+	"net/http"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
@@ -104,5 +107,36 @@ func TestCacheGivesWayByRoom(t *testing.T) {
 		}
 		release()
 		want("afterwards", 1)
+	})
+}
+
+func TestStalledDownloadIsChargedAndCutOff(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		const size = 16 << 20 // more than the network buffers
+		ledger := testledger.Start(t, 1<<30)
+		s, written := &Service{cache: newCache(0, ledger)}, make(chan error, 1)
+		server := sim.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			response := &Response{Body: make([]byte, size)}
+			done := s.Sending(w, "demo", response)
+			var err error
+			for piece := range slices.Chunk(response.Body, 1<<20) { // the network accepts a write whole
+				_, err = w.Write(piece)
+			}
+			done()
+			written <- err
+		}))
+		defer server.Close()
+		resp, err := sim.Client(t).Get(server.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if got := ledger.Usage(0).Bytes["hls"]; got < size {
+			t.Errorf("got %d bytes charged while %d are being sent", got, size)
+		}
+		testledger.Fill(t, ledger, "demo")
+		if err := <-written; err == nil || ledger.Usage(0).Bytes["hls"] != 0 {
+			t.Errorf("got %v and %v, want a failed write and nothing for HLS", err, ledger.Usage(0).Bytes)
+		}
 	})
 }
