@@ -128,7 +128,7 @@ type request struct {
 // admit decides on one offer and counts it if it is admitted. It returns the reason for
 // a refusal and whether the refusal closed the role's gate.
 func (c *controller) admit(role Role, r request) (reason Reason, changed bool) {
-	if reason = c.check(role, r, 1); reason == ReasonNone {
+	if reason = c.check(role, r); reason == ReasonNone {
 		c.count(role, r.now)
 		return ReasonNone, false
 	}
@@ -150,16 +150,16 @@ func (c *controller) closeGate(role Role, reason Reason, now time.Time) (changed
 	return changed
 }
 
-// check returns the reason to refuse more sessions of a role, or ReasonNone.
-func (c *controller) check(role Role, r request, more float64) Reason {
+// check returns the reason to refuse one more session of a role, or ReasonNone.
+func (c *controller) check(role Role, r request) Reason {
 	if !c.started {
 		return ReasonNone
 	}
 	viewers, publishers := c.unmeasured(r)
 	if role == Viewer {
-		viewers += more
+		viewers++
 	} else {
-		publishers += more
+		publishers++
 	}
 	cores := c.last.capacity()
 	switch {
@@ -247,7 +247,7 @@ func (c *controller) reopen(now time.Time) (changed bool) {
 		if !g.closed || now.Sub(g.since) < minClosedTime {
 			continue
 		}
-		if c.check(Role(role), request{Census: c.last.Census, now: now}, 1) == ReasonNone {
+		if c.check(Role(role), request{Census: c.last.Census, now: now}) == ReasonNone {
 			*g = gate{since: now}
 			changed = true
 		}

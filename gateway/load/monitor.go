@@ -171,7 +171,7 @@ func (m *Monitor) awaitTurn(ctx context.Context, role Role) Reason {
 	now, c, queue := time.Now(), &m.controller, &m.waiting[role]
 	m.admitWaiting(role, now)
 	r := m.request(now)
-	reason := c.check(role, r, 1)
+	reason := c.check(role, r)
 	if reason == ReasonNone && queue.Len() == 0 {
 		m.reserve(role, now)
 		return ReasonNone
@@ -185,7 +185,7 @@ func (m *Monitor) awaitTurn(ctx context.Context, role Role) Reason {
 // admitWaiting admits as many waiting sessions as fit now. The caller must hold mu.
 func (m *Monitor) admitWaiting(role Role, now time.Time) {
 	queue := &m.waiting[role]
-	for queue.Len() > 0 && m.controller.check(role, m.request(now), 1) == ReasonNone {
+	for queue.Len() > 0 && m.controller.check(role, m.request(now)) == ReasonNone {
 		m.reserve(role, now)
 		queue.Grant()
 	}
