@@ -95,7 +95,7 @@ func (a *Authority) enter(ctx context.Context, c Credentials, room string) (Prin
 		open := Principal{Grants: auth.Everything()}
 		if len(p.roomGrants(room)) > 0 {
 			open.Identity, open.Name, open.Claimed, open.GuestID = p.Identity, p.Name, true, p.TokenID
-			open.Admitted = p.Admitted
+			open.Admitted, open.ByPresence = p.Admitted, p.ByPresence
 		}
 		return open, nil
 	case errors.Is(err, errNoCredentials):

@@ -49,6 +49,9 @@ type lineage struct {
 	PassedLock bool `json:"passed_lock,omitempty"`
 	// Admitted is when the caller passed the waiting room, or was found exempt from it.
 	Admitted time.Time `json:"admitted,omitzero"`
+	// ByPresence is set if no moderator gave the admission: the caller was a guest in the call
+	// already. Any removal from the room voids such an admission.
+	ByPresence bool `json:"by_presence,omitempty"`
 	// Waiting is when the caller began to wait. Only a waiting ticket has it.
 	Waiting time.Time `json:"waiting,omitzero"`
 
@@ -59,6 +62,9 @@ type lineage struct {
 	stored    bool
 	storedFor string
 }
+
+// admit records an admission that does not rest on presence.
+func (l *lineage) admit() { l.Admitted, l.ByPresence = time.Now(), false }
 
 // parent holds what a revocation can match of a root token.
 type parent struct {

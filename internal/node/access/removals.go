@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/workset"
 )
 
 const (
 	// removalTable holds when a proved identity was last kicked, by room and identity.
 	removalTable = "removal"
+	// anyone is the identity of the entry that holds the last removal of any person from a room.
+	anyone = ""
 	// removalLife outlasts every credential that can carry an earlier admission.
 	removalLife = MaxPlaylistKeyLife + time.Hour
 	// maxLocalRemovals limits the removals that only this node knows; the oldest are dropped.
@@ -20,11 +23,13 @@ const (
 )
 
 // removals records when participants were kicked, which voids the admissions of all their
-// tokens. A guest needs no record, because it is known only by the token that a kick revokes.
+// tokens. Nothing links the tokens of a guest, so every removal also voids the admissions
+// that the room's guests have only from their presence. Those in the call still pass.
 // As with kicks, a removal applies on this node at once.
 type removals struct {
-	registry *cluster.Node
-	leases   *leases
+	registry  *cluster.Node
+	leases    *leases
+	unchecked *workset.Set // see Authority
 
 	mu      sync.Mutex           // guards the fields below
 	unsaved map[string]time.Time // by the key of the entry
@@ -42,7 +47,13 @@ func (r *removals) last(b bearer, room string) time.Time {
 	if !b.isProvedUser() {
 		return time.Time{}
 	}
-	key := removalKey(room, b.identity)
+	return r.get(removalKey(room, b.identity))
+}
+
+// lastOfAnyone returns when a person was last removed from a room, or zero.
+func (r *removals) lastOfAnyone(room string) time.Time { return r.get(removalKey(room, anyone)) }
+
+func (r *removals) get(key string) time.Time {
 	r.mu.Lock()
 	unsaved := later(r.unsaved[key], r.local[key])
 	r.mu.Unlock()
@@ -66,10 +77,17 @@ func (r *removals) voids(b bearer, room string) bool {
 // add removes the bearer's participant on this node. Call flush afterwards.
 func (r *removals) add(b bearer, room string) {
 	_, registered := r.registry.Room(room)
-	if !b.isProvedUser() || !registered && b.Admitted.IsZero() {
+	if b.participant().Person() == "" || !registered && b.Admitted.IsZero() {
 		return
 	}
-	key, now := removalKey(room, b.identity), time.Now()
+	r.put(removalKey(room, anyone))
+	if b.isProvedUser() {
+		r.put(removalKey(room, b.identity))
+	}
+}
+
+func (r *removals) put(key string) {
+	now := time.Now()
 	r.mu.Lock()
 	if r.registry.UsesTables() && r.registry.Upgraded() {
 		r.unsaved[key] = now
@@ -101,10 +119,15 @@ func (r *removals) apply(e cluster.Entry) {
 }
 
 // endLeases ends what a removed participant has opened with its other tokens, if it now has
-// to wait. Those connections would otherwise admit it again.
+// to wait. Those connections would otherwise admit it again. For anyone, it has the event
+// streams checked that no moderator can see.
 func (r *removals) endLeases(key string, at time.Time) {
 	name, identity, _ := strings.Cut(key, "/")
-	if mustWait(lookupRoom(r.registry, name), identity) {
+	switch {
+	case !mustWait(lookupRoom(r.registry, name), identity):
+	case identity == anyone:
+		r.unchecked.Add(name)
+	default:
 		r.leases.endIf(leaseKey{byIdentity, identity}, func(b bearer, room string) bool {
 			return room == name && b.identity == identity && !b.Claimed && !b.Admitted.After(at)
 		})

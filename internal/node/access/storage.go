@@ -208,7 +208,7 @@ func (s *Sessions) TrimKicks(ctx context.Context, p Principal, room string) {
 }
 
 func (s *Storage) trimKicks(ctx context.Context, p Principal, room string) {
-	for range maxBefore + 2 { // as many records as one kick can add
+	for range maxBefore + 3 { // as many records as one kick can add
 		var oldest record
 		var found bool
 		s.mu.Lock()

@@ -29,7 +29,7 @@ func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-cha
 		b.unlisted = &p
 	}
 	x := a.Sessions.open("", room, b, func(session.Cause) { close(ended) })
-	if !listed && p.Admitted.IsZero() && a.HasWaitingRoom(room) { // it may have been switched on since Enter
+	if !listed && a.HasWaitingRoom(room) && !a.isAdmitted(p, room) { // either may have changed since Enter
 		a.unchecked.Add(room)
 	}
 	return ended, func() { a.leases.close(x) }

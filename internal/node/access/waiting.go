@@ -37,15 +37,15 @@ func (a *Authority) checkAdmitted(ctx context.Context, p Principal, name string)
 	if !room.WaitingRoom {
 		return p, nil
 	}
-	switch since := a.admissionsSince(p, name); {
-	case p.Admitted.After(since):
+	switch {
+	case a.isAdmitted(p, name):
 	case a.Enabled() && !p.Joined && isMember(room, p.Identity): // its HLS keys end with the membership
 	case a.skipsWaiting(p, room):
-		p.Admitted = time.Now()
+		p.admit()
 	case a.isPresent(ctx, p, name):
+		p.ByPresence, p.onlyPresent = p.Claimed, true
 		// Dated back, so that a removal that has not reached this node yet voids it too.
-		p.Admitted = later(time.Now().Add(-callEndDelay), since.Add(time.Nanosecond))
-		p.onlyPresent = true
+		p.Admitted = later(time.Now().Add(-callEndDelay), a.admissionsSince(p, name).Add(time.Nanosecond))
 	case !a.holds(ctx, func() bool {
 		current := lookupRoom(a.registry, name)
 		return !current.WaitingRoom || a.skipsWaiting(p, current)
@@ -62,7 +62,11 @@ func (a *Authority) isAdmitted(p Principal, room string) bool {
 
 // admissionsSince returns the time up to which p's admissions to the room are void, or zero.
 func (a *Authority) admissionsSince(p Principal, room string) time.Time {
-	return later(CallEnded(a.registry, room), a.removals.last(p.bearer(), room))
+	since := later(CallEnded(a.registry, room), a.removals.last(p.bearer(), room))
+	if p.ByPresence {
+		return later(since, a.removals.lastOfAnyone(room))
+	}
+	return since
 }
 
 // skipsWaiting reports whether p may enter unasked: as a moderator or administrator, a
@@ -104,8 +108,11 @@ func (j *join) complete(ctx context.Context, p Principal) (Joined, error) {
 	if a.removals.voids(p.bearer(), j.Room) { // renewals could outlast the record of the removal
 		p.Admitted, p.PassedLock = time.Time{}, p.PassedLock && j.PassLock && a.moderates(j.caller, j.Room)
 	}
+	if p.ByPresence && !a.isAdmitted(p, j.Room) { // likewise
+		p.Admitted = time.Time{}
+	}
 	if a.moderates(j.caller, j.Room) || a.Enabled() && j.caller.Allows(j.Room, auth.Admin) { // a room token has neither grant
-		p.Admitted = time.Now()
+		p.admit()
 	}
 	p, err := a.checkAdmitted(ctx, p, j.Room)
 	if err == nil {
@@ -135,7 +142,7 @@ func (j *join) inherit(ctx context.Context, p Principal) (_ Principal, continued
 	if err != nil || len(old.roomGrants(j.Room)) == 0 || old.Identity != p.Identity || old.Claimed != p.Claimed || old.bearer().method() != p.bearer().method() {
 		return p, false
 	}
-	p.TokenID, p.Admitted = old.TokenID, old.Admitted
+	p.TokenID, p.Admitted, p.ByPresence = old.TokenID, old.Admitted, old.ByPresence
 	return p, true
 }
 
@@ -179,7 +186,8 @@ func (p Principal) WaitingID() string {
 // Admit returns the room token for the principal of a waiting ticket. All tokens of one
 // ticket have the same ID.
 func (a *Authority) Admit(ctx context.Context, p Principal, room string) (Joined, error) {
-	p.Since, p.Waiting, p.Admitted = p.bearer().issued, time.Time{}, time.Now()
+	p.Since, p.Waiting = p.bearer().issued, time.Time{}
+	p.admit()
 	return (&join{JoinRequest: JoinRequest{Room: room}, authority: a, room: lookupRoom(a.registry, room)}).issue(ctx, p)
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -117,6 +118,48 @@ func TestWhoSkipsTheWaitingRoom(t *testing.T) {
 		b.Set(`{"waiting_room":true,"locked":true}`)
 		b.RefuseJoin("room-locked", "watch-key-1", bob)
 		b.Offer("", "/whep/demo", b.Join("watch-key-1", withPrevious(bob, previous)))
+	})
+}
+
+// A guest can hold several tokens, under any names, of which a moderator removes only one.
+func TestRemovalCancelsAdmissionsByPresence(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t, fixture.WithICEServers(t), fixture.HLSWithoutFFmpeg)
+		b.Set(`{"hls":true}`)
+		tokens := []string{b.Guest("eve"), b.Guest("eve"), b.Guest("mallory"), b.Guest("ann")}
+		var sessions []string
+		for _, token := range tokens {
+			sessions = append(sessions, b.Offer("", "/whep/demo", token))
+		}
+		b.Set(`{"waiting_room":true}`)
+		sameName, otherName, ann := b.Join(tokens[1], `{}`), b.Join("", withPrevious(fixture.WithPassword("mallory"), tokens[2])), b.Join(tokens[3], `{}`)
+		b.Call("", "DELETE", sessions[1], "", "")
+		b.Call("", "DELETE", sessions[2], "", "")
+		otherName = b.Join("", withPrevious(fixture.WithPassword("mallory"), otherName))
+		key := fixture.Decode[struct{ URL string }](t, b.Call("", "GET", "/v1/rooms/demo/hls", sameName, "")).URL
+		admitted := b.Admitted("", fixture.WithPassword("eve"))
+
+		time.Sleep(time.Second)
+		b.Kick(sessions[0])
+		for _, token := range []string{sameName, otherName} {
+			b.WantKeptOut("not-admitted", token)
+			b.Ticket(token, `{}`)
+		}
+		b.Call("not-admitted", "GET", strings.TrimPrefix(key, b.Node.URL()), "", "")
+		b.Ticket("", withPrevious(fixture.WithPassword("eve"), sameName))
+
+		// Guests who are still in the call stay, as do those whom a moderator has admitted.
+		b.WantCause(sessions[3], "")
+		b.WantInside(ann)
+		b.WantInside(admitted)
+		b.WantInside(b.Admitted(sameName, `{}`))
+
+		// A renewal does not outlast the removal by being made while nobody has to wait.
+		b.Set(`{"waiting_room":false}`)
+		otherName = b.Join(otherName, `{}`)
+		b.Set(`{"waiting_room":true}`)
+		b.Offer("not-admitted", "/whep/demo", otherName)
 	})
 }
 
