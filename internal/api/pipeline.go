@@ -70,6 +70,9 @@ func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err
 	if err := checkPath(r); err != nil {
 		return err
 	}
+	if err := s.checkSecrets(r); err != nil {
+		return err
+	}
 	if err := s.checkOrigin(r, route); err != nil {
 		return err
 	}
@@ -120,6 +123,17 @@ func checkPath(r *Request) error {
 			return problem.Newf("not-found", "The %s name is not valid. A name has 1 to 64 ASCII letters, digits, dots, underscores or hyphens, and does not begin with a dot.", p.Key)
 		case p.Value == "" || p.Value == "/":
 			return problem.New("not-found")
+		}
+	}
+	return nil
+}
+
+// checkSecrets refuses a path that has a key or token in the place of a name.
+func (s *Server) checkSecrets(r *Request) error {
+	ctx, a, token := r.Context(), s.cfg.Access, r.Credentials.Token
+	for _, p := range r.Params {
+		if p.Key == "room" && a.IsSecretRoom(ctx, p.Value, token) || (p.Key == "publication" || p.Key == "name") && a.IsSecret(ctx, p.Value, token) {
+			return problem.Newf("not-found", "A key is in the place of a name. Leave it out of the URL, and send it as the bearer token.")
 		}
 	}
 	return nil
@@ -202,8 +216,13 @@ func (s *Server) observe(r *Request, route *Route, res result) {
 	if res.status >= http.StatusInternalServerError && res.status != http.StatusServiceUnavailable {
 		log, message = s.cfg.Log.Error, "request failed"
 	}
-	log(message, "request", res.id, "method", r.Method, "route", route.Path, "room", r.Room(),
-		"status", res.status, "problem", res.problem, "duration_ms", res.duration.Milliseconds(), "err", res.err)
+	room, err := r.Room(), res.err
+	// Without valid credentials, the name may be a token that only the auth webhook knows.
+	if res.status == http.StatusUnauthorized || res.problem == "too-many-failures" || !name.Valid(room) || s.cfg.Access.IsSecret(r.Context(), room, r.Credentials.Token) {
+		room, err = s.hideUnknownRoom(room, err)
+	}
+	log(message, "request", res.id, "method", r.Method, "route", route.Path, "room", room,
+		"status", res.status, "problem", res.problem, "duration_ms", res.duration.Milliseconds(), "err", err)
 }
 
 // statusWriter records the status of a response, and charges its body to the request.

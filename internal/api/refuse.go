@@ -2,13 +2,18 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/netip"
+	"strings"
 
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/session"
 )
+
+// minSecretLength is that of a static key, in bytes. A shorter name may be part of any word.
+const minSecretLength = 8
 
 // Refuse counts and logs the refusal of a client of another protocol like that of an offer.
 // It returns the status and a text for the client.
@@ -26,9 +31,24 @@ func (s *Server) Refuse(protocol string, role session.Role, room string, from ne
 	if t.Name == "unauthorized" {
 		detail = "Name the room and then the stream key."
 	}
-	if _, created := s.cfg.Node.Registry.Room(room); !created && t.Status != http.StatusConflict {
-		room = "" // a client that omits the room sends its key in that place
+	if t.Status != http.StatusConflict {
+		room, err = s.hideUnknownRoom(room, err)
 	}
 	log("session refused", "protocol", protocol, "room", room, "status", t.Status, "problem", t.Name, "err", err)
 	return t.Status, t.Title + " " + cmp.Or(detail, t.Remedy)
+}
+
+// hideUnknownRoom returns a room and an error for the log. It removes the name from both unless
+// the room was created, because a client that omits the room sends its key in that place.
+func (s *Server) hideUnknownRoom(room string, err error) (string, error) {
+	if room == "" {
+		return room, err
+	}
+	if _, created := s.cfg.Node.Registry.Room(room); created {
+		return room, err
+	}
+	if err != nil && len(room) >= minSecretLength {
+		err = errors.New(strings.ReplaceAll(err.Error(), room, "ROOM"))
+	}
+	return "", err
 }

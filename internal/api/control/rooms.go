@@ -89,6 +89,9 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if !name.Valid(roomName) {
 		return problem.InvalidField("name must be 1 to 64 of A-Z a-z 0-9 . _ - and must not begin with a dot.")
 	}
+	if h.Access.IsSecretRoom(r.Context(), roomName, r.Credentials.Token) {
+		return problem.InvalidField("name must not be a key, because viewers see it.")
+	}
 	if !r.Caller.Allows(roomName, auth.Admin) {
 		return access.MissingGrant(roomName, auth.Admin)
 	}

@@ -64,10 +64,8 @@ func (s *Stages) Authorize(ctx context.Context, r bridge.Request, grant auth.Gra
 	if !name.Valid(r.Room) || r.Publication != "" && !name.Valid(r.Publication) {
 		return Client{}, problem.Newf("not-found", "The name of a room or publication has 1 to 64 ASCII letters, digits, dots, underscores or hyphens.")
 	}
-	for _, name := range []string{r.Room, r.Publication} { // names are shown to viewers
-		if strings.HasPrefix(name, access.StreamKeyPrefix) || name != "" && name == r.Key && s.Gate.Access.Enabled() {
-			return Client{}, problem.Newf("not-found", "The stream key is in the place of a name. Name the room and then the key, once.")
-		}
+	if a := s.Gate.Access; a.IsSecretRoom(ctx, r.Room, r.Key) || a.IsSecret(ctx, r.Publication, r.Key) {
+		return Client{}, problem.Newf("not-found", "The stream key is in the place of a name. Name the room and then the key, once.")
 	}
 	var credentials access.Credentials
 	credentials.Token, credentials.Kind = auth.Bearer([]string{"Bearer " + r.Key}, false)

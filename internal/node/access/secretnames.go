@@ -1,0 +1,39 @@
+package access
+
+import (
+	"context"
+	"regexp"
+)
+
+// streamKeySyntax matches a stream key within other text, also one that has lost a few characters.
+var streamKeySyntax = regexp.MustCompile(StreamKeyPrefix + `.+_[A-Z2-7]{16}`)
+
+// IsSecret reports whether a name that a client has sent is a stream key, a static key, or the
+// client's own token. Viewers, webhooks and the log get names, so such a one must be refused.
+func (a *Authority) IsSecret(ctx context.Context, name, token string) bool {
+	v := a.verifiers()
+	switch {
+	case name == "":
+		return false
+	case streamKeySyntax.MatchString(name):
+		return true
+	case v.All == nil: // clients send dummies, such as the room's name
+		return false
+	case name == token:
+		return true
+	case v.Static == nil:
+		return false
+	}
+	_, err := v.Static.Verify(ctx, name)
+	return err == nil
+}
+
+// IsSecretRoom is IsSecret for the name of a room. That of a created room is public already,
+// and its administrator must be able to delete it.
+func (a *Authority) IsSecretRoom(ctx context.Context, room, token string) bool {
+	if !a.IsSecret(ctx, room, token) {
+		return false
+	}
+	_, created := a.registry.Room(room)
+	return !created
+}
