@@ -6,6 +6,7 @@
 package rtsp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,8 @@ func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Read
 	return nil, malformed("too many redirects")
 }
 
-// redirect returns the URL of a Location header. It keeps the credentials only for the same host.
+// redirect returns the URL of a Location header. It keeps the credentials only for the same
+// origin: the forwarded ports of one host often lead to different devices.
 func redirect(from *url.URL, location string) (*url.URL, error) {
 	to, err := from.Parse(location)
 	switch {
@@ -63,10 +65,19 @@ func redirect(from *url.URL, location string) (*url.URL, error) {
 		return nil, malformed("invalid redirect")
 	case from.Scheme == "rtsps" && to.Scheme != "rtsps":
 		return nil, fmt.Errorf("%w: redirect to a URL without TLS", bridge.ErrTLS)
-	case to.User == nil && strings.EqualFold(to.Hostname(), from.Hostname()):
+	case to.User == nil && sharesPassword(from, to):
 		to.User = from.User
 	}
 	return to, nil
+}
+
+// sharesPassword reports whether to has the origin of from, or is its upgrade to TLS on the default ports.
+func sharesPassword(from, to *url.URL) bool {
+	service := func(u *url.URL) string {
+		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"rtsp": "554", "rtsps": "322"}[u.Scheme])
+	}
+	before, after := service(from), service(to)
+	return strings.EqualFold(from.Hostname(), to.Hostname()) && (before == after || before == "rtsp:554" && after == "rtsps:322")
 }
 
 // play sends the requests from OPTIONS to PLAY.

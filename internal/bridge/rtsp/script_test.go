@@ -176,6 +176,10 @@ func TestRedirect(t *testing.T) {
 		{"rtsp", "/other", "tcp camera.test:554", io.EOF},
 		{"rtsp", "rtsps://camera.test/", "tls camera.test:322", io.EOF},
 		{"rtsp", "rtsp://other.test:8554/", "tcp other.test:8554", bridge.ErrUnauthorized},
+		{"rtsp", "rtsp://CAMERA.test:554/other", "tcp CAMERA.test:554", io.EOF},
+		{"rtsp", "rtsp://camera.test:8554/", "tcp camera.test:8554", bridge.ErrUnauthorized},
+		{"rtsp", "rtsps://camera.test:8322/", "tls camera.test:8322", bridge.ErrUnauthorized},
+		{"rtsps", "//camera.test:554/", "tls camera.test:554", bridge.ErrUnauthorized},
 		{"rtsps", "rtsp://camera.test/", "tls camera.test:322", bridge.ErrTLS},
 		{"rtsp", "http://camera.test/", "", bridge.ErrMalformed},
 	} {
