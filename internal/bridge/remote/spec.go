@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"net"
+	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +23,12 @@ const (
 	maxSecret                    = 4096
 	minPassphrase, maxPassphrase = 10, 79 // of SRT
 )
+
+var errMalformedURL = &problem.Error{Type: "invalid-url", Detail: "url is malformed. Percent-encode special characters, or send the password as secret."}
+
+// laterAuthority matches a path and query with an @ that a host follows, unless the @ is in the
+// value of a parameter.
+var laterAuthority = regexp.MustCompile(`^[^=]*=*@\d*[A-Za-z.:\[][\w.:\[\]-]*([/?]|$)`)
 
 // Kind is Source or Destination.
 type Kind string
@@ -90,7 +98,7 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 		text = before + "?" + strings.ReplaceAll(query, "#", "%23")
 	}
 	if u, err = url.Parse(text); err != nil || strings.ContainsAny(text, "# ") || splitsPassword(u) {
-		return nil, "", problem.Newf("invalid-url", "url is malformed. Percent-encode special characters, or send the password as secret.")
+		return nil, "", errMalformedURL
 	}
 	port, known := k.schemes()[u.Scheme]
 	port = cmp.Or(u.Port(), port)
@@ -115,4 +123,15 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 // An @ after an IP address or a dotted name is accepted: some cameras take passwords in the path.
 func splitsPassword(u *url.URL) bool {
 	return strings.HasPrefix(u.Scheme, "rtsp") && strings.Contains(u.RequestURI(), "@") && !strings.ContainsAny(u.Hostname(), ".:")
+}
+
+// maySplitPassword is like splitsPassword for all schemes and host names: the user may have a dot
+// too. The authority then has the colon before the password, and the real host comes later.
+// It applies only to new URLs, because a stored one that matches may be working.
+func maySplitPassword(u *url.URL) bool {
+	if _, err := netip.ParseAddr(u.Hostname()); err == nil {
+		return false
+	}
+	_, hasPassword := u.User.Password()
+	return (hasPassword || strings.Contains(u.Host, ":")) && laterAuthority.MatchString(u.RequestURI())
 }

@@ -138,6 +138,9 @@ func (s *Service) check(ctx context.Context, r record) (target string, err error
 	if err != nil {
 		return "", err
 	}
+	if maySplitPassword(u) {
+		return "", errMalformedURL
+	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if _, err := s.cfg.Dialer.Resolve(ctx, address); errors.Is(err, bridge.ErrAddress) {
