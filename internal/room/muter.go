@@ -49,7 +49,7 @@ func NewMuter(rpc *noderpc.RPC, store *mutes.Store, participants *Participants, 
 // video both take effect. Call Save afterwards.
 func (m *Muter) Mute(ctx context.Context, room string, pub sfu.PublicationInfo, change func(sfu.Muted) sfu.Muted) error {
 	publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity, access.Participant{})
-	return m.apply(ctx, room, pub.Name, publisher.Person(), change)
+	return m.apply(ctx, room, pub.Name, m.personOf(room, publisher), change)
 }
 
 // Save stores a room's mutes as mutes.Store.Save does. After an error they hold only on this node.
@@ -87,7 +87,7 @@ func (m *Muter) MuteAll(ctx context.Context, caller access.Participant, room str
 		if slices.Contains(except, pub.Identity) && (!publisher.Claimed || !proved[pub.Identity]) {
 			continue
 		}
-		if failed := m.apply(ctx, room, pub.Name, publisher.Person(), change); !errors.Is(failed, sfu.ErrPublicationNotFound) {
+		if failed := m.apply(ctx, room, pub.Name, m.personOf(room, publisher), change); !errors.Is(failed, sfu.ErrPublicationNotFound) {
 			err = cmp.Or(err, failed)
 		}
 	}
@@ -119,5 +119,11 @@ func (m *Muter) apply(ctx context.Context, room, name, person string, change fun
 
 // MuteNew applies the stored mutes to a publisher whose media has not started yet.
 func (m *Muter) MuteNew(sessionID string, l session.Labels) {
-	m.sfu.MuteClaim(l.Room, l.Publication, sessionID, m.store.Get(l.Room, l.Publication, access.AdmissionOf(l).Participant().Person()))
+	person := m.personOf(l.Room, access.AdmissionOf(l).Participant())
+	m.sfu.MuteClaim(l.Room, l.Publication, sessionID, m.store.Get(l.Room, l.Publication, person))
+}
+
+// personOf returns the person or stream key under which the store keeps a publisher's mutes, or "".
+func (m *Muter) personOf(room string, publisher access.Participant) string {
+	return access.MuteKey(m.participants.node.Registry, room, publisher)
 }

@@ -37,8 +37,19 @@ type StreamKey struct {
 }
 
 // Identity returns the identity of the key's sessions. It has the form of a static key's, so
-// it does not count as a person.
+// it does not count as a person; see MuteKey.
 func (k StreamKey) Identity() string { return "key-" + k.ID }
+
+// MuteKey returns the key under which a mute follows a participant to its later publications in
+// a room, or "". Unlike a static key, a stream key belongs to one encoder.
+func MuteKey(registry *cluster.Node, room string, p Participant) string {
+	if id, ok := strings.CutPrefix(p.Identity, "key-"); ok && !p.Claimed {
+		if _, isStreamKey := registry.Item(cluster.StreamKeyItem, room, id); isStreamKey {
+			return p.Key
+		}
+	}
+	return p.Person()
+}
 
 // streamKeyOf returns the fields of a key that follow from its secret.
 func streamKeyOf(secret string) StreamKey {

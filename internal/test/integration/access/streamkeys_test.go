@@ -104,3 +104,26 @@ func TestStreamKeyModeration(t *testing.T) {
 		})
 	}
 }
+
+func TestMuteFollowsAStreamKey(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		key, other := b.StreamKey(), b.StreamKey()
+		for name, token := range map[string]string{"stream": key.Secret, "static": "publish-key"} {
+			session := b.Publish(name, token, "key-").Session
+			b.Call("", "PATCH", "/v1/rooms/demo/publications/"+name, "moderate-key", `{"muted":{"video":true}}`)
+			b.Kick(session)
+		}
+		if !b.Publish("renamed", key.Secret, key.Identity).Muted.Video {
+			t.Error("the stream key has escaped its mute under another name")
+		}
+		if b.Publish("other", other.Secret, other.Identity).Muted.Video || b.Publish("shared", "publish-key", "key-").Muted.Video {
+			t.Error("another stream key, or another user of a static key, is muted")
+		}
+		b.Call("", "PATCH", "/v1/rooms/demo/publications/renamed", "moderate-key", `{"muted":{"video":false}}`)
+		if b.Publish("third", key.Secret, key.Identity).Muted.Video {
+			t.Error("the stream key is still muted")
+		}
+	})
+}
