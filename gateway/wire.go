@@ -56,7 +56,9 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	}
 	registry := g.node.Registry
 	g.rpc = noderpc.New(g.node, g.log)
-	g.access = access.New(access.Config{Node: id, Registry: registry, Log: g.log, Verifiers: g.secrets.verifiers.Load, Policy: cfg.accessPolicy()})
+	g.access = access.New(access.Config{
+		Node: id, Registry: registry, CatchUp: g.node.CatchUp, Log: g.log, Verifiers: g.secrets.verifiers.Load, Policy: cfg.accessPolicy(),
+	})
 	g.mutes = mutes.New(registry, g.log)
 	g.certs = listener.NewCertificates(g.secrets.cert.Load, acme, registry)
 	if g.secrets.webhooks, err = openWebhooks(cfg, &g.recordingSpace, g.log); err != nil {

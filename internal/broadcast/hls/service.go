@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
@@ -43,9 +41,8 @@ const (
 	moveTimeout   = 3 * time.Second
 	retryInterval = 50 * time.Millisecond
 
-	// Limits on catching up with the leader before a refusal.
-	syncTimeout    = 2 * time.Second
-	syncsPerSecond = 100
+	// syncTimeout limits the wait for the leader before a refusal.
+	syncTimeout = 2 * time.Second
 )
 
 var (
@@ -82,7 +79,6 @@ type Service struct {
 	rooms    *roomCache
 	cache    *cache
 	flights  *flights
-	syncs    *rate.Limiter
 	inFlight *inflight.Budget
 
 	hits, misses atomic.Uint64
@@ -103,8 +99,8 @@ func New(cfg Config) *Service {
 	}
 	s := &Service{
 		node: cfg.Node, rpc: cfg.RPC, origin: newOrigin(cfg), cache: newCache(cfg.CacheSize, cfg.Memory), flights: newFlights(),
-		rooms: &roomCache{load: cfg.Node.Registry.Room, rooms: map[string]cluster.Room{}},
-		syncs: rate.NewLimiter(syncsPerSecond, syncsPerSecond), inFlight: cfg.InFlight,
+		rooms:    &roomCache{load: cfg.Node.Registry.Room, rooms: map[string]cluster.Room{}},
+		inFlight: cfg.InFlight,
 	}
 	cfg.RPC.HandleGet(pathFetch, s.serveFetch)
 	return s
@@ -131,12 +127,12 @@ func (s *Service) Room(ctx context.Context, name string) (cluster.Room, error) {
 
 // catchUp reports whether it has brought the registry up to date.
 func (s *Service) catchUp(ctx context.Context) bool {
-	if !s.node.Clustered() || !s.syncs.Allow() {
+	if !s.node.Clustered() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	return s.node.Registry.Sync(ctx) == nil
+	return s.node.CatchUp(ctx) == nil
 }
 
 // Cached returns the response to a request if that needs no waiting, and otherwise nil.

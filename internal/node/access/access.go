@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/workset"
@@ -30,6 +28,9 @@ type Config struct {
 	Node     string
 	Registry *cluster.Node
 	Log      *slog.Logger
+	// CatchUp is node.Node.CatchUp, whose callers share their requests to the leader. It may be nil
+	// if the registry has one member.
+	CatchUp func(context.Context) error
 	// Verifiers returns the current verifiers, which a reload replaces.
 	Verifiers func() *Verifiers
 	Policy    Policy
@@ -56,6 +57,7 @@ type Authority struct {
 	Present func(ctx context.Context, p Participant, room string) bool
 
 	registry  *cluster.Node
+	catchUp   func(context.Context) error
 	verifiers func() *Verifiers
 	log       *slog.Logger
 	keys      *keyring
@@ -64,7 +66,6 @@ type Authority struct {
 	kicks     *kicks
 	removals  *removals
 	unchecked *workset.Set // rooms for checkStreams
-	syncs     *rate.Limiter
 	refused   atomic.Uint64
 }
 
@@ -72,7 +73,7 @@ type Authority struct {
 func New(cfg Config) *Authority {
 	a := &Authority{
 		Policy: cfg.Policy, registry: cfg.Registry, verifiers: cfg.Verifiers, log: cfg.Log,
-		keys: newKeyring(cfg.Registry), revoked: &revocations{}, syncs: rate.NewLimiter(syncsPerSecond, syncsPerSecond),
+		keys: newKeyring(cfg.Registry), revoked: &revocations{}, catchUp: cfg.CatchUp,
 		unchecked: workset.New(),
 	}
 	a.leases = newLeases(a.revoked)

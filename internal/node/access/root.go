@@ -10,11 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 )
 
-// Limits on catching up with the leader before a refusal, which any caller can trigger.
-const (
-	syncTimeout    = 2 * time.Second
-	syncsPerSecond = 100
-)
+// syncTimeout limits the wait for the leader before a refusal.
+const syncTimeout = 2 * time.Second
 
 // Check returns p with only the rights that its root credential has now. It fails
 // if p or its root was revoked, or if the root no longer exists.
@@ -64,12 +61,12 @@ func (a *Authority) evaluate(ctx context.Context, condition func() bool) (bool, 
 	if condition() {
 		return true, nil
 	}
-	if len(a.registry.Members()) < 2 || !a.syncs.Allow() {
+	if len(a.registry.Members()) < 2 {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	if a.registry.Sync(ctx) != nil {
+	if a.catchUp(ctx) != nil {
 		return false, cluster.ErrNoLeader
 	}
 	return condition(), nil
