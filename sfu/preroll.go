@@ -12,6 +12,14 @@ func (t *Track) Moment(now time.Time) (timestamp uint32, reported, ok bool) {
 	return t.time.targetTimestamp(now)
 }
 
+// First returns the sequence number of the first keyframe or audio that the track has
+// published, or 0 before that. A Feed that begins later lacks the start of the track.
+func (t *Track) First() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.firstSeq
+}
+
 // maxLead limits how far before the requested time Before looks for a keyframe.
 const maxLead = 4 * time.Second
 

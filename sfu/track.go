@@ -126,6 +126,7 @@ type Track struct {
 
 	mu           sync.Mutex // guards the fields below; held during fan-out
 	newest       uint64     // highest Seq forwarded
+	firstSeq     uint64     // see First
 	lastMutedSeq uint64     // highest Seq received before the last mute ended
 	lastMute     muteEnd    // changed under the room's lock too
 	hasKey       bool       // keySeq and keyTime are valid
@@ -358,6 +359,9 @@ func (t *Track) forward(p *egress.Packet) {
 	}
 	if t.muted.Load() || p.Seq <= t.lastMutedSeq { // muted packets may arrive after the mute ends
 		return
+	}
+	if t.firstSeq == 0 && (p.Key || t.kind == audio) && !t.claim.is(claimWaiting) {
+		t.firstSeq = p.Seq
 	}
 	if t.kind == video {
 		if p.Key {

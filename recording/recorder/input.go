@@ -45,6 +45,7 @@ type input struct {
 	restarted           time.Time    // time of the last discontinuity
 	discontinuous       bool         // no packet has arrived since restarted
 	midstream           bool         // the track was live before the recording started
+	fromStart           bool         // the recording should have the track's first frame
 	cause               spool.Reason // reason for the last hole; cleared by the next frame
 	stale               bool         // frames were dropped for a slow disk, so drop until the next keyframe
 	lastKeyframeRequest time.Time
@@ -52,13 +53,23 @@ type input struct {
 }
 
 // open starts recording a track from the time since, or from its last keyframe if since
-// is zero. It returns frames.ErrCodec for an unsupported codec.
-func (r *Recorder) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) (*input, error) {
+// is zero. The first track of its kind is recorded from its start if the publisher began
+// during the recording. It returns frames.ErrCodec for an unsupported codec.
+func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, now time.Time) (*input, error) {
 	offer := track.Offer()
 	r.streams++
 	in := &input{r: r, track: track, config: frames.Config{Codec: offer.Codec, Hold: reorderTimeout}, clock: clock{rate: offer.Codec.ClockRate}, lastKeyframeRequest: now}
 	in.run.Origin = spool.Origin{ID: r.streams, Kind: offer.Kind, SSRC: offer.SSRC, RID: offer.Layer.RID}
 	in.midstream = o.Since.Before(r.cfg.Since)
+	stream := streamKey{head, offer.Kind}
+	if offer.Kind == spool.Audio { // a layer that begins later needs no earlier audio
+		stream.head.RID = ""
+	}
+	in.fromStart = !in.midstream && !r.opened[stream]
+	r.opened[stream] = true
+	if in.fromStart && since.IsZero() { // a burst may hold several keyframes
+		since = o.Since
+	}
 	var err error
 	if in.asm, err = frames.New(in.config); err != nil {
 		return nil, err
@@ -122,6 +133,9 @@ func (in *input) push(p *egress.Packet) {
 	switch {
 	case in.firstArrival.IsZero():
 		in.firstArrival = p.Arrived
+		if first := in.track.First(); in.fromStart && first != 0 && p.Seq > first { // the track had dropped its start
+			in.addHole(spool.Hole{Reason: spool.Loss, Packets: []frames.Range{{First: first, Last: p.Seq - 1}}}, p.Arrived)
+		}
 	case in.discontinuous && in.cause != spool.Muted && p.Arrived.Sub(in.lastArrival) > reorderTimeout:
 		// So many packets were lost that the track treated it as a sequence number
 		// reset.

@@ -69,7 +69,7 @@ func (p *publisher) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) *
 	if track == nil {
 		return nil
 	}
-	in, err := p.r.open(track, o, since, now)
+	in, err := p.r.open(p.head, track, o, since, now)
 	if err != nil {
 		p.r.omit(fmt.Errorf("a track of %s is not recorded: %w", p.head.Publication, err))
 	}

@@ -77,9 +77,16 @@ type Recorder struct {
 
 	// Owned by the run goroutine.
 	publishers map[spool.Head]*publisher
+	opened     map[streamKey]bool
 	streams    int       // number of streams opened so far
 	lastLive   time.Time // when a publisher was last live
 	result     Result
+}
+
+// streamKey identifies the audio or the video of a publisher.
+type streamKey struct {
+	head spool.Head
+	kind string
 }
 
 // Start starts recording. The caller must call Wait. The error matches sfu.ErrName or
@@ -92,7 +99,7 @@ func Start(cfg Config) (*Recorder, error) {
 	now, account := time.Now(), cfg.Memory.OpenRoom(cfg.Room, memory.Queues)
 	r := &Recorder{
 		cfg: cfg, epoch: now, lastLive: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg, account), publishers: make(map[spool.Head]*publisher),
-		stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
+		opened: make(map[streamKey]bool), stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
 	}
 	r.reconcile(now)
 	go r.run() // Wait waits for it
