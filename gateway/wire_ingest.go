@@ -27,6 +27,8 @@ func openIngest(g *Gateway) (feature, error) {
 		return feature{}, err
 	}
 	g.ingest = ingest.New(ingest.Config{
+		AwaitRecorders: g.record.AwaitRecorders,
+
 		Stages: g.stages(), RPC: g.rpc, Rooms: g.sfu, Sessions: g.media.Sessions, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
 		Memory: g.memory, AudioBitrate: bitrate, RepairBFrames: g.cfg.RepairBFrames, Log: g.log,
 	})

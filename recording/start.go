@@ -101,6 +101,22 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 	return rec, nil
 }
 
+// Refresh returns once the running recordings of a room receive the tracks that are live
+// now, or when ctx is done.
+func (a *Archive) Refresh(ctx context.Context, room string) {
+	var recorders []*recorder.Recorder
+	a.table.mu.Lock()
+	for e := range a.table.active {
+		if e.Room == room && e.recorder != nil {
+			recorders = append(recorders, e.recorder)
+		}
+	}
+	a.table.mu.Unlock()
+	for _, r := range recorders {
+		r.Refresh(ctx)
+	}
+}
+
 // lockDir creates and locks the archive's directory, which may not have existed at Open.
 func (a *Archive) lockDir() error {
 	if os.MkdirAll(a.cfg.Dir, 0o700) == nil { // otherwise prepare reports the cause

@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -70,7 +71,8 @@ type Recorder struct {
 	epoch    time.Time
 	follower *sfu.Follower
 	disk     *disk
-	stop     chan Cause // capacity 1; holds the first stop request
+	stop     chan Cause         // capacity 1; holds the first stop request
+	refresh  chan chan struct{} // the run goroutine closes the channel that it receives
 	rolling  chan struct{}
 	done     chan struct{}
 	isLive   atomic.Bool
@@ -99,7 +101,8 @@ func Start(cfg Config) (*Recorder, error) {
 	now, account := time.Now(), cfg.Memory.OpenRoom(cfg.Room, memory.Queues)
 	r := &Recorder{
 		cfg: cfg, epoch: now, lastLive: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg, account), publishers: make(map[spool.Head]*publisher),
-		opened: make(map[streamKey]bool), stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
+		opened: make(map[streamKey]bool), refresh: make(chan chan struct{}),
+		stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
 	}
 	r.reconcile(now)
 	go r.run() // Wait waits for it
@@ -110,6 +113,18 @@ func Start(cfg Config) (*Recorder, error) {
 // recorded, or the Recorder has ended. After that, another recorder of the same media
 // can stop without leaving a gap.
 func (r *Recorder) Rolling() <-chan struct{} { return r.rolling }
+
+// Refresh returns once the Recorder receives the tracks that are live now, or when it has
+// ended or ctx is done.
+func (r *Recorder) Refresh(ctx context.Context) {
+	refreshed := make(chan struct{})
+	select {
+	case r.refresh <- refreshed:
+		<-refreshed // reconcile does not wait for the disk
+	case <-r.done:
+	case <-ctx.Done():
+	}
+}
 
 // Size returns the number of media bytes recorded so far.
 func (r *Recorder) Size() int64 { return r.disk.size.Load() }
@@ -146,6 +161,9 @@ func (r *Recorder) run() {
 		case r.result.Cause = <-r.stop:
 		case <-r.follower.Changed():
 			r.reconcile(time.Now())
+		case refreshed := <-r.refresh:
+			r.reconcile(time.Now())
+			close(refreshed)
 		case <-step.C:
 			if r.step(time.Now()) {
 				roll()

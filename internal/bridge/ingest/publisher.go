@@ -70,6 +70,7 @@ type publisher struct {
 	onAir   func() // may be nil
 	media   media
 	failure bool
+	awaited bool // for any track; see awaitRecorders
 }
 
 // openPublisher reserves a publication and opens its session.
@@ -134,7 +135,9 @@ func (p *publisher) write(ctx context.Context, f bridge.Frame) {
 	p.bytes.Add(uint64(len(f.Data)))
 	err := p.forward(ctx, f)
 	switch p.failure = err != nil; {
-	case err == nil, errors.Is(err, sfu.ErrClosed): // the session has ended, or ClaimConfig.Ended closes it
+	case err == nil:
+		p.awaitRecorders(ctx, f)
+	case errors.Is(err, sfu.ErrClosed): // the session has ended, or ClaimConfig.Ended closes it
 	case errors.Is(err, errVideoCodec):
 		p.session.Close(session.CauseVideoCodec)
 	case errors.Is(err, sfu.ErrPublicationBusy):

@@ -35,6 +35,8 @@ type Config struct {
 	FFmpeg     *ffmpeg.Tool
 	Transcoder *transcode.Service
 	Memory     *memory.Ledger
+	// AwaitRecorders is record.Service.AwaitRecorders.
+	AwaitRecorders func(ctx context.Context, room string, started bool)
 
 	AudioBitrate  int // of converted audio, in bit/s
 	RepairBFrames bool

@@ -32,7 +32,7 @@ const (
 
 // sink is a session that takes a stream's frames. Calls of write and close must not overlap.
 type sink interface {
-	// write does not block.
+	// write blocks only for the first frame of a track, up to recorderWait.
 	write(context.Context, bridge.Frame)
 	// ended is closed when the session has ended.
 	ended() <-chan struct{}

@@ -19,6 +19,7 @@ type track struct {
 	packets *frameio.Source
 	track   *sfu.Track
 	next    int64 // the timestamp that continues the audio
+	awaited bool  // see awaitRecorders
 }
 
 // addTrack adds a track of a codec that frameio.Capability knows. requestKeyframe may be nil.

@@ -2,6 +2,7 @@ package frameio
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -46,11 +47,12 @@ type Source struct {
 	onKeyframeRequest func()
 	account           *memory.Account
 
-	mu        sync.Mutex   // guards the fields below
-	ready     sync.Cond    // signalled when unread grows or closed is set
-	unread    bytes.Buffer // packets, each after two bytes of length
-	waiting   bool         // Read waits, and nothing is unread
-	track     *sfu.Track   // nil without Bypass
+	mu        sync.Mutex    // guards the fields below
+	ready     sync.Cond     // signalled when unread grows or closed is set
+	unread    bytes.Buffer  // packets, each after two bytes of length
+	waiting   bool          // Read waits, and nothing is unread
+	drained   chan struct{} // closed when waiting or closed is set; nil unless Drain waits
+	track     *sfu.Track    // nil without Bypass
 	closed    bool
 	sequence  uint16
 	payloader payloader
@@ -170,6 +172,7 @@ func (s *Source) Read(b []byte) (int, error) {
 			s.account.Set(0)
 		}
 		s.waiting = true
+		s.endDrain()
 		s.ready.Wait()
 	}
 	packet := s.unread.Next(int(binary.BigEndian.Uint16(s.unread.Next(2))))
@@ -177,6 +180,32 @@ func (s *Source) Read(b []byte) (int, error) {
 		return 0, io.ErrShortBuffer
 	}
 	return copy(b, packet), nil
+}
+
+// Drain returns once the track has processed all written frames, or when s is closed or ctx is done.
+func (s *Source) Drain(ctx context.Context) {
+	s.mu.Lock()
+	if s.waiting || s.closed {
+		s.mu.Unlock()
+		return
+	}
+	if s.drained == nil {
+		s.drained = make(chan struct{})
+	}
+	drained := s.drained
+	s.mu.Unlock()
+	select {
+	case <-drained:
+	case <-ctx.Done():
+	}
+}
+
+// endDrain lets the calls of Drain return. s.mu is held.
+func (s *Source) endDrain() {
+	if s.drained != nil {
+		close(s.drained)
+		s.drained = nil
+	}
 }
 
 // WriteRTCP implements sfu.Source.
@@ -198,5 +227,6 @@ func (s *Source) Close() {
 	defer s.mu.Unlock()
 	s.closed, s.unread = true, bytes.Buffer{}
 	s.account.Close()
+	s.endDrain()
 	s.ready.Broadcast()
 }

@@ -33,10 +33,21 @@ type autoRecorder struct {
 
 	due   *workset.Set // rooms to check now
 	retry *workset.Set // rooms to check after autoRetryInterval
+
+	waiters chan waiter
+}
+
+// waiter asks for the automatic recording of a room to be started.
+type waiter struct {
+	room string
+	done chan struct{} // closed after the attempt
 }
 
 func newAutoRecorder(cfg Config, requests *Requests) *autoRecorder {
-	return &autoRecorder{node: cfg.Node, requests: requests, publish: cfg.Publish, log: cfg.Archive.Log, due: workset.New(), retry: workset.New()}
+	return &autoRecorder{
+		node: cfg.Node, requests: requests, publish: cfg.Publish, log: cfg.Archive.Log,
+		due: workset.New(), retry: workset.New(), waiters: make(chan waiter),
+	}
 }
 
 func (a *autoRecorder) apply(c cluster.Change) {
@@ -69,6 +80,10 @@ func (a *autoRecorder) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-a.due.Wake():
+		case w := <-a.waiters:
+			_ = a.reconcile(ctx, w.room) // the room is also due, which reports a failure
+			close(w.done)
+			continue
 		case <-ticker.C:
 			rooms = a.retry
 		}
@@ -83,6 +98,20 @@ func (a *autoRecorder) run(ctx context.Context) {
 				a.publish(room, events.RecordingFailed, events.Recording{State: string(recording.Failed), Error: err.Error()})
 			}
 		}
+	}
+}
+
+// await returns after an attempt to start a room's automatic recording, or when ctx is done.
+// The attempt runs on the goroutine of run, because the disk may stall.
+func (a *autoRecorder) await(ctx context.Context, room string) {
+	w := waiter{room, make(chan struct{})}
+	select {
+	case a.waiters <- w:
+	case <-ctx.Done():
+	}
+	select {
+	case <-w.done:
+	case <-ctx.Done():
 	}
 }
 

@@ -106,6 +106,15 @@ func (s *Service) Apply(c cluster.Change) {
 // It does not block.
 func (s *Service) PublicationStarted(room string) { s.auto.due.Add(room) }
 
+// AwaitRecorders returns once the room's recordings receive its live tracks, or when ctx is done.
+// If a publication has just started, that includes the automatic recording that it causes.
+func (s *Service) AwaitRecorders(ctx context.Context, room string, started bool) {
+	if settings, _ := s.node.Registry.Room(room); started && settings.Record {
+		s.auto.await(ctx, room)
+	}
+	s.Archive.Refresh(ctx, room)
+}
+
 func (s *Service) recordingChanged(m recording.Manifest) {
 	if m.State == recording.Recording || m.State == recording.Finishing {
 		s.Roster.recorded.Store(true)

@@ -31,6 +31,8 @@ type Config struct {
 	Audio          bool   // also send PCMU
 	// FirstKeyframe is the time from Start before which there are only other frames.
 	FirstKeyframe time.Duration
+	// Burst, if set, makes the stream wait for its first client, and begin with that much at once.
+	Burst time.Duration
 }
 
 // Camera serves one stream at every path.
@@ -43,6 +45,7 @@ type Camera struct {
 	cfg            Config
 	stream         *gortsplib.ServerStream
 	ready          chan struct{} // closed once stream is initialized
+	played         atomic.Bool
 	open, accepted atomic.Int64
 	teardowns      atomic.Int64
 	stalled        atomic.Bool
@@ -55,6 +58,9 @@ func Start(t testing.TB, l net.Listener, cfg Config) *Camera {
 	server := &gortsplib.Server{
 		Handler: handler{c}, RTSPAddress: l.Addr().String(), AuthMethods: []auth.VerifyMethod{auth.VerifyMethodDigestMD5},
 		Listen: func(string, string) (net.Listener, error) { return l, nil },
+	}
+	if cfg.Burst > 0 {
+		server.WriteQueueSize = 1024
 	}
 	if cfg.Basic {
 		server.AuthMethods[0] = auth.VerifyMethodBasic
@@ -100,7 +106,15 @@ func (c *Camera) Teardowns() int { return int(c.teardowns.Load()) }
 func (c *Camera) Stall(stalled bool) { c.stalled.Store(stalled) }
 
 func (c *Camera) send(medias []*description.Media, stop <-chan struct{}) {
-	start := time.Now()
+	for playing := c.cfg.Burst == 0; !playing; {
+		playing = c.played.Load() // the stream takes the client only after the response to PLAY
+		select {
+		case <-stop:
+			return
+		case <-time.After(FrameInterval):
+		}
+	}
+	start := time.Now().Add(-c.cfg.Burst)
 	for n := uint32(0); ; n++ {
 		at := start.Add(time.Duration(n) * FrameInterval)
 		select {
@@ -153,7 +167,8 @@ func (h handler) OnSetup(ctx *gortsplib.ServerHandlerOnSetupCtx) (*base.Response
 	return h.authorize(ctx.Conn, ctx.Request)
 }
 
-func (handler) OnPlay(*gortsplib.ServerHandlerOnPlayCtx) (*base.Response, error) {
+func (h handler) OnPlay(*gortsplib.ServerHandlerOnPlayCtx) (*base.Response, error) {
+	h.played.Store(true)
 	return &base.Response{StatusCode: base.StatusOK}, nil
 }
 

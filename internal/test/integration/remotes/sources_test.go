@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/camera"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -79,5 +80,38 @@ func TestOnDemandViewers(t *testing.T) {
 		wantConnections(t, cam, 28*time.Second, 2, 2)
 		wantConnections(t, cam, 4*time.Second, 0, 2)
 		await(t, n, "/v1/rooms/r1/sources/c5", "idle", "")
+	})
+}
+
+func TestBurstOfACameraIsRecorded(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		const burst = 12 * time.Second
+		cam := startCamera(t, camera.Config{Audio: true, Burst: burst})
+		n := startNode(t, fixture.WithRecording)
+		send(t, n, "PATCH", room, `{"record":"auto"}`, 200)
+		send(t, n, "PUT", source, permanent, 201)
+		await(t, n, source, "live", "")
+		time.Sleep(time.Second)
+		cam.Close()
+		send(t, n, "PATCH", room, `{"record":"off"}`, 200)
+		var list fixture.RecordingPage
+		gatewaytest.Eventually(t, "the recording is finished", func() bool {
+			list = fixture.Decode[fixture.RecordingPage](t, send(t, n, "GET", room+"/recordings", "", 200))
+			return fixture.AllEnded(list.Items)
+		})
+		got := list.Items[0]
+		if !got.Complete || len(got.Parts) != 1 || len(got.Parts[0].Tracks) != 2 {
+			t.Fatalf("got %+v, want one complete part with two tracks", got)
+		}
+		for _, track := range got.Parts[0].Tracks {
+			want := int((burst + time.Second) / camera.FrameInterval)
+			if track.Kind == "audio" {
+				want *= 2 // in packets of 20 ms
+			}
+			if track.Frames < want-2 {
+				t.Errorf("%s: got %d frames, want %d", track.Kind, track.Frames, want)
+			}
+		}
 	})
 }
