@@ -30,7 +30,7 @@ const (
 	// bitrateStep is the bit rate of one byte per packet.
 	bitrateStep = 8 * int(time.Second/opusDuration)
 
-	converterQueue = 512      // frames
+	converterQueue = 1024     // frames; more than an RTSP source may lead by
 	maxAudioFrame  = 16 << 10 // bytes
 	// How long ffmpeg may produce nothing, at first and later.
 	converterStartup, converterStall = 20 * time.Second, 5 * time.Second
@@ -47,6 +47,7 @@ type converter struct {
 	tool    *ffmpeg.Tool
 	bitrate int
 	emit    func(pts time.Duration, packet []byte)
+	dropped func() // is called for a frame that the queue has no room for
 	log     *slog.Logger
 	in      chan bridge.Frame
 	account *memory.Account // for the frames in the queue, and the process
@@ -59,6 +60,7 @@ func (c *converter) write(f bridge.Frame) {
 	case c.in <- f:
 		c.account.Add(int64(cap(f.Data)))
 	default:
+		c.dropped()
 	}
 }
 

@@ -44,7 +44,8 @@ func TestE2EConverterCost(t *testing.T) {
 	began, before := time.Now(), childrenCPU()
 	c := &converter{
 		tool: ffmpeg.New(recordingtest.Program(t), log), bitrate: 128_000, log: log, in: make(chan bridge.Frame, converterQueue),
-		emit: func(pts time.Duration, _ []byte) { delays = append(delays, time.Since(began)-pts) },
+		dropped: func() { t.Error("a frame was dropped") },
+		emit:    func(pts time.Duration, _ []byte) { delays = append(delays, time.Since(began)-pts) },
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup

@@ -103,6 +103,11 @@ func (m *media) startConverter(ctx context.Context) *converter {
 		tool: m.cfg.FFmpeg, bitrate: m.cfg.AudioBitrate, in: make(chan bridge.Frame, converterQueue),
 		log:     m.cfg.Log.With("room", m.labels.Room, "publication", m.labels.Publication),
 		account: memory.AccountOf(m.labels.Value).Part(memory.Frames),
+		dropped: func() { // otherwise a recording would take the gap for a pause
+			if t := m.converted.Load(); t != nil {
+				t.packets.MarkLoss()
+			}
+		},
 		emit: func(pts time.Duration, packet []byte) {
 			if t := m.converted.Load(); t != nil {
 				_ = t.write(pts, packet) // the track has been replaced, or receivers see a loss

@@ -55,6 +55,7 @@ type Source struct {
 	track     *sfu.Track    // nil without Bypass
 	closed    bool
 	sequence  uint16
+	lost      bool // see MarkLoss
 	payloader payloader
 	rotation  []byte // value of the orientation extension; nil until the video is rotated
 
@@ -130,6 +131,14 @@ func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	return nil
 }
 
+// MarkLoss makes receivers see a lost packet before the next frame. It is for frames that were
+// dropped before they reached s.
+func (s *Source) MarkLoss() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lost = true
+}
+
 // add holds a payload back until it is known whether it ends the frame.
 func (s *Source) add(header, body []byte) {
 	s.flush(false)
@@ -140,6 +149,10 @@ func (s *Source) add(header, body []byte) {
 func (s *Source) flush(marker bool) {
 	if len(s.held) == maxHeader {
 		return
+	}
+	if s.lost {
+		s.sequence++
+		s.lost = false
 	}
 	s.sequence++ // also for a dropped packet, so that receivers see a loss
 	h := rtp.Header{Version: 2, Marker: marker, PayloadType: payloadType, SequenceNumber: s.sequence, Timestamp: s.timestamp, SSRC: s.ssrc}
