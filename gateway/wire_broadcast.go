@@ -3,11 +3,13 @@ package gateway
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/control"
 	hlsapi "github.com/sluicemedia/sluice/internal/api/hls"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/hls"
@@ -15,6 +17,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/broadcast/thumbnail"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 // openWorkers creates the components that run ffmpeg. None of them starts it yet.
@@ -26,6 +31,7 @@ func openWorkers(g *Gateway) (_ feature, err error) {
 	}
 	g.transcodePool = workers.New(workers.Config{
 		Node: g.node, RPC: g.rpc, FFmpeg: g.ffmpeg, Encoder: g.encoder, Slots: g.cfg.TranscodeSlots, Load: g.admission.Status, Memory: g.memory, Log: g.log,
+		Holder: g.publisherOf,
 	})
 	return feature{close: g.transcodePool.Close, collect: g.transcodePool.Collect}, nil
 }
@@ -34,6 +40,24 @@ func openWorkers(g *Gateway) (_ feature, err error) {
 func (g *Gateway) lacksFFmpeg() bool {
 	_, err := g.ffmpeg.Path()
 	return err != nil && !g.node.Clustered()
+}
+
+// publisherOf is a workers.Config.Holder.
+func (g *Gateway) publisherOf(room, publication string) fairshare.Holder {
+	if r, _ := g.node.Registry.Room(room); r.Mix != nil && (publication == "" || publication == r.Mix.Name) {
+		return access.Stored(r.Mix.Holder).Holder(room, netip.Addr{})
+	}
+	info, _ := g.sfu.Info(room) // a room that has ended has no publications
+	i := slices.IndexFunc(info.Publications, func(p sfu.PublicationInfo) bool { return p.Name == publication })
+	if i < 0 {
+		return fairshare.Holder{}
+	}
+	for _, s := range g.media.Sessions.List() {
+		if session.PublicID(s.ID()) == info.Publications[i].Session {
+			return access.AdmissionOf(s.Info().Labels).Holder()
+		}
+	}
+	return fairshare.Holder{}
 }
 
 // openTranscode creates the ladder.

@@ -23,13 +23,16 @@ type Shares struct {
 
 // Add counts one place. Count the place that a newcomer wants too, so that two callers do
 // not take turns in displacing each other.
-func (s *Shares) Add(h Holder) {
+func (s *Shares) Add(h Holder) { s.AddWeight(h, 1) }
+
+// AddWeight counts a place by its size, where places differ. A negative weight takes it back.
+func (s *Shares) AddWeight(h Holder, weight int) {
 	if s.subnets == nil {
 		s.subnets, s.credentials, s.identities = map[netip.Addr]int{}, map[string]int{}, map[string]int{}
 	}
-	s.subnets[h.Subnet]++
-	s.credentials[h.Credential]++
-	s.identities[h.Identity]++
+	s.subnets[h.Subnet] += weight
+	s.credentials[h.Credential] += weight
+	s.identities[h.Identity] += weight
 }
 
 // Remove reverses Add.

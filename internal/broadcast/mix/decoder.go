@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/broadcast/workers"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -173,11 +174,16 @@ func (d decoder) decodeVideo(ctx context.Context, running func()) error {
 		return err
 	}
 	defer t.Close()
-	held := &reservation{release: func() {}}
+	ctx, displace := context.WithCancelCause(ctx)
+	defer displace(nil)
+	held := &reservation{release: func() {}, displace: displace}
 	for err = errResize; errors.Is(err, errResize); {
 		err = d.decodeAtSize(ctx, t, held, running)
 	}
 	held.release()
+	if cause := context.Cause(ctx); errors.Is(cause, workers.ErrNoCapacity) {
+		err = cause
+	}
 	if !reasonOf(err).isFault() {
 		d.source.clearVideo() // the picture would stay frozen
 	}
@@ -187,8 +193,9 @@ func (d decoder) decodeVideo(ctx context.Context, running func()) error {
 // reservation is the capacity of a video decoder. It is kept when the layout changes, because
 // a busy node might not grant it again.
 type reservation struct {
-	pixels  int
-	release func()
+	pixels   int
+	release  func()
+	displace func(cause error) // ends the attempt when the capacity is given to another
 }
 
 func (r *reservation) covers(format frames.Track) bool {
@@ -201,12 +208,12 @@ func (d decoder) reserve(ctx context.Context, held *reservation, format frames.T
 		return nil
 	}
 	fps := min(max(d.track.Offer().Layer.FPS, frameRate), encoder.MaxFPS) // a new track has no rate yet
-	release, err := d.cfg.Reserve(ctx, encoder.Spec{Source: format, FPS: fps, Codec: frames.H264})
+	release, err := d.cfg.Reserve(ctx, encoder.Spec{Room: d.room, Source: format, FPS: fps, Codec: frames.H264}, held.displace)
 	if err != nil {
 		return err
 	}
 	held.release()
-	*held = reservation{format.Width * format.Height, release}
+	held.pixels, held.release = format.Width*format.Height, release
 	return nil
 }
 

@@ -82,7 +82,7 @@ func newStudio(t *testing.T, path string, settings cluster.Mix, maxPixels int) *
 	s.Service = New(Config{
 		Node: "a", Rooms: s.rooms, FFmpeg: s.tool, Encoder: local, Log: log, Owns: func(string) bool { return true },
 		Settings: func(string) (cluster.Room, bool) { return cluster.Room{Mix: s.settings.Load()}, true },
-		Reserve: func(context.Context, encoder.Spec) (func(), error) {
+		Reserve: func(context.Context, encoder.Spec, func(error)) (func(), error) {
 			if s.full.Load() {
 				return nil, workers.ErrNoCapacity
 			}

@@ -130,7 +130,8 @@ func (o *output) prepareVideo(ctx context.Context, height int) (attempt, error) 
 	}
 	// The cost of decoding this source stands for that of composing.
 	canvas := frames.Track{Kind: "video", Codec: frames.H264, Width: s.w, Height: s.h}
-	release, err := cfg.Reserve(ctx, encoder.Spec{Source: canvas, FPS: frameRate, Codec: frames.H264, Rungs: []encoder.Rung{rung}})
+	spec := encoder.Spec{Room: o.mixer.room, Source: canvas, FPS: frameRate, Codec: frames.H264, Rungs: []encoder.Rung{rung}}
+	release, err := cfg.Reserve(ctx, spec, func(error) { o.end() })
 	if err == nil {
 		o.release()
 		o.release = release

@@ -41,7 +41,7 @@ type Config struct {
 	FFmpeg   *ffmpeg.Tool
 	Encoder  *encoder.Local
 	// Reserve takes transcoding capacity on this node, as workers.Pool.Reserve does.
-	Reserve func(context.Context, encoder.Spec) (release func(), err error)
+	Reserve func(ctx context.Context, s encoder.Spec, displace func(error)) (release func(), err error)
 	Gate    *gate.Gate // may be nil
 	Log     *slog.Logger
 }

@@ -29,10 +29,12 @@ type jobKey struct{ owner, room, publication, codec string }
 
 // hold is the capacity set aside for a job or a reservation.
 type hold struct {
-	key   jobKey
-	cost  encoder.Cost
+	claim
 	since time.Time
 }
+
+// isSameJob reports whether one of two holds replaces the other.
+func (h *hold) isSameJob(other *hold) bool { return h.key == other.key && h.key != jobKey{} }
 
 // capacity decides whether another job fits on this node.
 type capacity struct {
@@ -48,6 +50,15 @@ type headroom struct {
 	encoder.Cost
 	slots      int // only if a number is configured
 	overloaded bool
+}
+
+// refund adds what a hold has taken.
+func (h *headroom) refund(held *hold) {
+	h.Cores += held.cost.Cores
+	h.Device += held.cost.Device
+	if held.key != (jobKey{}) {
+		h.slots++
+	}
 }
 
 // headroom returns what is free. The caller holds mu.
@@ -71,15 +82,17 @@ func (c *capacity) headroom() headroom {
 	return h
 }
 
-// hold sets capacity aside, or returns an error that wraps ErrNoCapacity.
-func (c *capacity) hold(key jobKey, cost encoder.Cost) (release func(), err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.check(key, cost); err != nil {
+// hold sets capacity aside, or returns an error that wraps ErrNoCapacity. If the claimant insists,
+// larger holders give way.
+func (c *capacity) hold(wanted claim) (release func(), err error) {
+	held := &hold{wanted, time.Now()}
+	displaced, err := c.add(held)
+	if err != nil {
 		return nil, err
 	}
-	held := &hold{key, cost, time.Now()}
-	c.holds = append(c.holds, held)
+	for _, h := range displaced {
+		h.displace(errDisplaced)
+	}
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -87,17 +100,37 @@ func (c *capacity) hold(key jobKey, cost encoder.Cost) (release func(), err erro
 	}, nil
 }
 
-func (c *capacity) check(key jobKey, cost encoder.Cost) error {
-	free := c.headroom()
-	if old := c.replaced(key); old != nil {
-		if cost.Cores <= old.cost.Cores {
-			return nil // an overloaded node must be able to shed a rung
-		}
-		free.Cores += old.cost.Cores
-		free.Device += old.cost.Device
-		free.slots++
+// add adds a hold, and returns those that it has taken the place of.
+func (c *capacity) add(held *hold) (displaced []*hold, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := c.replaced(held.key)
+	if old == nil || held.cost.Cores > old.cost.Cores { // an overloaded node must be able to shed a rung
+		err = c.fits(held, c.freeFor(held))
 	}
-	switch {
+	if err != nil {
+		switch displaced = c.yielding(held); {
+		case displaced == nil:
+			return nil, err
+		case !held.insists:
+			return nil, errCanDisplace
+		}
+	}
+	c.holds = append(slices.DeleteFunc(c.holds, func(h *hold) bool { return slices.Contains(displaced, h) }), held)
+	return displaced, nil
+}
+
+// freeFor returns what is free for a new hold, including that of the job which it replaces.
+func (c *capacity) freeFor(held *hold) headroom {
+	free := c.headroom()
+	if old := c.replaced(held.key); old != nil {
+		free.refund(old)
+	}
+	return free
+}
+
+func (c *capacity) fits(held *hold, free headroom) error {
+	switch key, cost := held.key, held.cost; {
 	case free.overloaded:
 		return fmt.Errorf("%w: the node is overloaded", ErrNoCapacity)
 	case c.slots > 0 && key != jobKey{} && free.slots <= 0:

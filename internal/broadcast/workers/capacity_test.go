@@ -14,7 +14,7 @@ import (
 // expectHold asks for cores for the job of a room, or for a reservation if room is empty.
 func expectHold(t *testing.T, c *capacity, room string, cores float64, want bool) (release func()) {
 	t.Helper()
-	release, err := c.hold(jobKey{room: room}, encoder.Cost{Cores: cores})
+	release, err := c.hold(claim{key: jobKey{room: room}, cost: encoder.Cost{Cores: cores}})
 	if err == nil != want || err != nil && !errors.Is(err, ErrNoCapacity) {
 		t.Fatalf("%g cores for %q: got %v, want granted = %v", cores, room, err, want)
 	}
@@ -80,7 +80,7 @@ func TestSlotsOverrideTheMeasurement(t *testing.T) {
 func TestHardwareEncoderLimitsJobs(t *testing.T) {
 	c := &capacity{load: func() load.Status { return load.Status{Cores: 64} }}
 	for i, room := range []string{"a", "b", "c"} {
-		if _, err := c.hold(jobKey{room: room}, encoder.Cost{Cores: 0.1, Device: 0.3}); err == nil != (i < 2) {
+		if _, err := c.hold(claim{key: jobKey{room: room}, cost: encoder.Cost{Cores: 0.1, Device: 0.3}}); err == nil != (i < 2) {
 			t.Errorf("job %d: got %v", i, err)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
@@ -42,7 +43,10 @@ type Config struct {
 	// and -1 none.
 	Slots int
 	Load  func() load.Status
-	Log   *slog.Logger
+	// Holder returns who publishes a publication of this node or, for "", who has stored the room's
+	// mix. It returns the zero Holder if that is unknown, and may be nil.
+	Holder func(room, publication string) fairshare.Holder
+	Log    *slog.Logger
 }
 
 // Pool places this node's jobs, and runs those of other nodes. It is safe for concurrent use.
@@ -72,7 +76,8 @@ func New(cfg Config) *Pool {
 
 // Start starts a job, which ends with ctx. The caller must close it. Until then, a second
 // job for the same room, publication and codec counts as its replacement, and needs only
-// the difference in capacity.
+// the difference in capacity. If no node has any free, a larger room or caller gives way,
+// and Read of its job returns ErrNoCapacity.
 //
 // An error wraps ErrNoCapacity, ffmpeg.ErrMissing, or an error of package encoder.
 func (p *Pool) Start(ctx context.Context, room, publication string, s encoder.Spec) (encoder.Job, error) {
@@ -83,14 +88,21 @@ func (p *Pool) Start(ctx context.Context, room, publication string, s encoder.Sp
 		return nil, err
 	}
 	r := request{room, publication, s}
+	who := p.claimantOf(room, publication)
 	var refusal, failure error
-	for _, id := range p.candidates() {
-		job, err := p.startOn(ctx, id, r)
+	// Nodes on which another job would give way are asked again, after all the others.
+	ids := p.candidates()
+	for i, first := 0, len(ids); i < len(ids); i++ {
+		id := ids[i]
+		who.insists = i >= first
+		job, err := p.startOn(ctx, id, r, who)
 		switch {
 		case err == nil:
 			return job, nil
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
+		case errors.Is(err, errCanDisplace) && !who.insists:
+			ids = append(ids, id)
 		}
 		p.cfg.Log.Debug("transcoding job refused", "room", room, "publication", publication, "worker", id, "error", err)
 		if refusal == nil || relevance(err) > relevance(refusal) {
@@ -104,6 +116,14 @@ func (p *Pool) Start(ctx context.Context, room, publication string, s encoder.Sp
 		return nil, fmt.Errorf("%w; %s", refusal, failure.Error()) // a broken worker must not stay hidden
 	}
 	return nil, refusal
+}
+
+func (p *Pool) claimantOf(room, publication string) claimant {
+	var h fairshare.Holder
+	if p.cfg.Holder != nil {
+		h = p.cfg.Holder(room, publication)
+	}
+	return claimant{holder: holderOf(h, room), room: room}
 }
 
 // relevance ranks refusals by how close the node came to running the job, which is what
@@ -122,11 +142,11 @@ func relevance(err error) int {
 	return 0
 }
 
-func (p *Pool) startOn(ctx context.Context, id string, r request) (encoder.Job, error) {
+func (p *Pool) startOn(ctx context.Context, id string, r request, who claimant) (encoder.Job, error) {
 	if id == p.cfg.Node.ID {
-		return p.startHere(ctx, id, r)
+		return p.startHere(ctx, id, r, who)
 	}
-	job, err := dial(ctx, p.transport, id, r)
+	job, err := dial(ctx, p.transport, id, r, who)
 	if err != nil {
 		if reasonOf(err) == reasonOther && ctx.Err() == nil {
 			p.failures.add(id)
@@ -137,9 +157,9 @@ func (p *Pool) startOn(ctx context.Context, id string, r request) (encoder.Job, 
 }
 
 // startHere starts a job of the given owner on this node.
-func (p *Pool) startHere(ctx context.Context, owner string, r request) (_ encoder.Job, err error) {
+func (p *Pool) startHere(ctx context.Context, owner string, r request, who claimant) (_ encoder.Job, err error) {
 	defer func() {
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errCanDisplace) {
 			p.stats.refuse(reasonOf(err))
 		}
 	}()
@@ -150,13 +170,19 @@ func (p *Pool) startHere(ctx context.Context, owner string, r request) (_ encode
 	if err != nil {
 		return nil, err
 	}
-	release, err := p.capacity.hold(jobKey{owner, r.room, r.publication, r.spec.Codec}, speed.Cost(r.spec))
+	running, cancel := context.WithCancelCause(ctx)
+	releaseHold, err := p.capacity.hold(claim{who, jobKey{owner, r.room, r.publication, r.spec.Codec}, speed.Cost(r.spec), cancel})
 	if err != nil {
+		cancel(nil)
 		p.remeasure(r.spec.Codec)
 		return nil, err
 	}
+	release := func() {
+		cancel(nil)
+		releaseHold()
+	}
 	r.spec.Room = r.room
-	job, err := p.cfg.Encoder.Start(ctx, r.spec)
+	job, err := p.cfg.Encoder.Start(running, r.spec)
 	if errors.Is(err, memory.ErrShort) {
 		err = fmt.Errorf("%w: %w", ErrNoCapacity, err)
 	}
@@ -165,21 +191,24 @@ func (p *Pool) startHere(ctx context.Context, owner string, r request) (_ encode
 		return nil, err
 	}
 	if owner != p.cfg.Node.ID {
-		return p.track(ctx, job, served, release), nil
+		return p.track(running, job, served, release), nil
 	}
-	return p.track(ctx, job, local, release), nil
+	return p.track(running, job, local, release), nil
 }
 
 // Reserve sets CPU aside for an ffmpeg that must run on this node, such as that of a mix.
-// See encoder.Speed.Cost for the meaning of s. A reservation takes no slot.
-func (p *Pool) Reserve(ctx context.Context, s encoder.Spec) (release func(), err error) {
+// See encoder.Speed.Cost for the meaning of s. A reservation takes no slot, and counts for s.Room.
+// If it has to give way, displace is called with an error that wraps ErrNoCapacity; that must not wait.
+func (p *Pool) Reserve(ctx context.Context, s encoder.Spec, displace func(error)) (release func(), err error) {
 	var speed encoder.Speed
 	if s.Source.Kind != "audio" {
 		if speed, err = p.cfg.Encoder.Speed(ctx, frames.H264); err != nil {
 			return nil, err
 		}
 	}
-	if release, err = p.capacity.hold(jobKey{}, speed.Cost(s)); err != nil {
+	who := p.claimantOf(s.Room, "")
+	who.insists = true
+	if release, err = p.capacity.hold(claim{claimant: who, cost: speed.Cost(s), displace: displace}); err != nil {
 		p.remeasure(frames.H264)
 	}
 	return release, err

@@ -118,10 +118,10 @@ func TestE2EJobsFillTheOwnerThenItsRegion(t *testing.T) {
 
 	// A reservation competes with jobs.
 	mix := encoder.Spec{Source: frames.Track{Kind: "video", Codec: frames.H264, Width: 16000, Height: 16000}, FPS: 240}
-	if _, err := far.Reserve(t.Context(), mix); !errors.Is(err, ErrNoCapacity) {
+	if _, err := far.Reserve(t.Context(), mix, func(error) {}); !errors.Is(err, ErrNoCapacity) {
 		t.Errorf("got %v for a huge reservation, want ErrNoCapacity", err)
 	}
-	release, err := far.Reserve(t.Context(), encoder.Spec{Source: frames.Track{Kind: "audio"}})
+	release, err := far.Reserve(t.Context(), encoder.Spec{Source: frames.Track{Kind: "audio"}}, func(error) {})
 	if err != nil || far.cfg.Node.Load().TranscodeCores >= 3 {
 		t.Fatalf("got %v and the report %+v", err, far.cfg.Node.Load())
 	}

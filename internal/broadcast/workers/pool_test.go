@@ -92,16 +92,16 @@ func TestRefusals(t *testing.T) {
 	if _, err := owner.Start(t.Context(), "talk", "main", smallSpec()); !errors.Is(err, ffmpeg.ErrMissing) || !strings.Contains(err.Error(), "node worker") {
 		t.Errorf("got %v, want the worker's ErrMissing", err)
 	}
-	if _, err := dial(t.Context(), owner.transport, "old", request{"talk", "main", smallSpec()}); err == nil || !strings.Contains(err.Error(), "release") {
+	if _, err := dial(t.Context(), owner.transport, "old", request{"talk", "main", smallSpec()}, claimant{}); err == nil || !strings.Contains(err.Error(), "release") {
 		t.Errorf("got %v from an older node", err)
 	}
 	invalid := smallSpec()
 	invalid.Rungs[0].Width = 4000
-	if _, err := dial(t.Context(), owner.transport, "worker", request{"talk", "main", invalid}); !errors.Is(err, encoder.ErrInvalid) {
+	if _, err := dial(t.Context(), owner.transport, "worker", request{"talk", "main", invalid}, claimant{}); !errors.Is(err, encoder.ErrInvalid) {
 		t.Errorf("got %v, want the worker to validate the job", err)
 	}
 	worker.cfg.Node.SetAccepting(false)
-	if _, err := dial(t.Context(), owner.transport, "worker", request{"talk", "main", smallSpec()}); !errors.Is(err, errDraining) {
+	if _, err := dial(t.Context(), owner.transport, "worker", request{"talk", "main", smallSpec()}, claimant{}); !errors.Is(err, errDraining) {
 		t.Errorf("got %v from a draining node", err)
 	}
 	if got := worker.stats.refusals(); got["no_ffmpeg"] != 1 || got["invalid"] != 1 || got["draining"] != 1 {

@@ -187,13 +187,17 @@ func reasonOf(err error) string {
 
 // wireError is an error on another node.
 type wireError struct {
-	Reason string `json:"reason"`
-	Detail string `json:"detail"`
+	Reason      string `json:"reason"`
+	Detail      string `json:"detail"`
+	CanDisplace bool   `json:"can_displace,omitempty"` // see errCanDisplace
 }
 
 func (e *wireError) Error() string { return e.Detail }
 
 func (e *wireError) Unwrap() error {
+	if e.CanDisplace {
+		return errCanDisplace
+	}
 	for _, r := range reasons {
 		if r.name == e.Reason {
 			return r.err
@@ -203,7 +207,7 @@ func (e *wireError) Unwrap() error {
 }
 
 func errorMessage(err error) message {
-	data, _ := json.Marshal(wireError{reasonOf(err), truncate(err.Error())}) // strings always encode
+	data, _ := json.Marshal(wireError{reasonOf(err), truncate(err.Error()), errors.Is(err, errCanDisplace)}) // strings always encode
 	return message{kind: msgError, data: data}
 }
 

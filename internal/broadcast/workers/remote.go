@@ -32,7 +32,7 @@ type remoteJob struct {
 }
 
 // dial asks a node to run a job.
-func dial(ctx context.Context, transport http.RoundTripper, node string, r request) (_ *remoteJob, err error) {
+func dial(ctx context.Context, transport http.RoundTripper, node string, r request, who claimant) (_ *remoteJob, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	frames, input := io.Pipe()
 	// The transport waits for a read of the body, which only closing the pipe interrupts.
@@ -55,6 +55,7 @@ func dial(ctx context.Context, transport http.RoundTripper, node string, r reque
 	if err != nil {
 		return nil, err
 	}
+	who.addTo(post.Header)
 	resp, err := transport.RoundTrip(post) //nolint:bodyclose // j.close does
 	if err != nil {
 		return nil, err

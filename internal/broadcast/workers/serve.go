@@ -57,12 +57,12 @@ func (p *Pool) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer p.serving.Done()
-	if err := p.serveJob(r.Context(), link.From(r), s); err != nil {
+	if err := p.serveJob(r.Context(), link.From(r), r.Header, s); err != nil {
 		_ = s.send(errorMessage(err)) // the owner may be gone
 	}
 }
 
-func (p *Pool) serveJob(ctx context.Context, owner string, s *stream) error {
+func (p *Pool) serveJob(ctx context.Context, owner string, header http.Header, s *stream) error {
 	_ = s.control.SetReadDeadline(time.Now().Add(requestTimeout)) // HTTP/2 has deadlines
 	r, err := readRequest(s.input)
 	if err != nil {
@@ -73,7 +73,7 @@ func (p *Pool) serveJob(ctx context.Context, owner string, s *stream) error {
 	if p.prepare(ctx, r.spec); !p.accepting() {
 		return errDraining
 	}
-	job, err := p.startHere(ctx, owner, r)
+	job, err := p.startHere(ctx, owner, r, readClaimant(header, r.room))
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ const (
 // trackedJob adds the pool's accounting to a job.
 type trackedJob struct {
 	encoder.Job
-	canceled func() error // the error of the job's context
+	canceled func() error // the cause of the end of the job's context
 	fail     func()       // counts a failure, once
 	release  func()       // ends the job and frees its capacity, once
 	closed   atomic.Bool
@@ -34,7 +34,7 @@ type trackedJob struct {
 func (p *Pool) track(ctx context.Context, job encoder.Job, k kind, release func()) encoder.Job {
 	p.stats.running[k].Add(1)
 	return &trackedJob{
-		Job: job, canceled: ctx.Err,
+		Job: job, canceled: func() error { return context.Cause(ctx) },
 		fail: sync.OnceFunc(func() {
 			p.stats.failed[k].Add(1)
 			if k != served {
@@ -65,7 +65,9 @@ func (j *trackedJob) Read() (int, frameio.Packet, error) {
 		j.mu.Lock()
 		j.unanswered = 0
 		j.mu.Unlock()
-	case !j.closed.Load() && j.canceled() == nil && !errors.Is(err, errDraining):
+	case errors.Is(j.canceled(), errDisplaced):
+		err = errDisplaced
+	case !j.closed.Load() && j.canceled() == nil && !errors.Is(err, ErrNoCapacity): // it was not drained or displaced
 		j.fail()
 	}
 	return rung, packet, err

@@ -63,6 +63,9 @@ func AdmissionOf(l session.Labels) *Admission {
 // Participant returns the participant that made the offer.
 func (a *Admission) Participant() Participant { return a.bearer.participant() }
 
+// Holder returns the caller that the session counts for.
+func (a *Admission) Holder() fairshare.Holder { return a.holder }
+
 // Charge sets the account of the session. The ledger may end the session through it. It is closed
 // with the session, or after the offer if there is none.
 func (a *Admission) Charge(account *memory.Account) { a.account = account }
