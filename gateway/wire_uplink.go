@@ -21,17 +21,14 @@ func (c *Config) maxEgress() (int64, error) {
 	return rate, nil
 }
 
-// openUplink creates the admission by bit rate. It reads the destinations only once the node runs.
+// openUplink creates the admission by bit rate.
 func (g *Gateway) openUplink() error {
 	limit, err := g.cfg.maxEgress()
 	if err != nil {
 		return err
 	}
 	g.uplink = uplink.New(uplink.Config{
-		Limit: limit, Log: g.log,
-		Rates: func(started map[string]bool) (viewers, destinations int64) {
-			return g.sfu.ViewerRates(started), g.remotes.ExpectedRate()
-		},
+		Limit: limit, Flows: g.sfu.Flows, Log: g.log,
 		Traffic: func() uplink.Traffic {
 			media := g.media.Sessions.Load()
 			return uplink.Traffic{

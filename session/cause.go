@@ -56,7 +56,7 @@ const (
 	CauseTooMany     Cause = "too-many-streams" // more SSRCs than any encoder needs, or too many data channels
 	CauseVideoCodec  Cause = "video-codec"      // the video of another protocol cannot be forwarded
 	CauseMalformed   Cause = "stream-malformed" // the stream of another protocol is invalid or exceeds a limit
-	CauseOverloaded  Cause = "overloaded"       // the node is short of memory, and the session's caller holds the most
+	CauseOverloaded  Cause = "overloaded"       // the node is short of memory or bit rate, and the session's caller holds the most
 	CauseDrained     Cause = "drained"          // the node is stopping
 	CauseSuperseded  Cause = "superseded"       // another node has taken over the room
 	CauseNodeLost    Cause = "node-lost"        // the node that served the session is gone

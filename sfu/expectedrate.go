@@ -18,6 +18,8 @@ const (
 
 	// expectedSmoothing is the time constant of a track's expected rate.
 	expectedSmoothing = 4 * time.Second
+	// maxStall is for how long a track without packets is expected to resume while the other is sent.
+	maxStall = 10 * time.Second
 	// maxBacklogCharge limits the media that a backlog counts as. By the time that much is
 	// sent, the viewer's own rate control has reacted to a queue.
 	maxBacklogCharge = 2 * time.Second
@@ -41,12 +43,22 @@ type Playback struct {
 	Selection         Selection
 }
 
+// Flow describes what one viewer takes on the link.
+type Flow struct {
+	Session string // see SubscriptionConfig; "" for a viewer that does not exist yet
+	Rate    int64  // in bit/s, with all headers
+	Sending bool   // false while it waits for a publisher, or all its tracks are stalled or muted
+}
+
 // ExpectedRate returns the rate in bit/s, with all headers, that a new viewer would receive
 // once its publication is live. It returns 0 if the viewer could neither play nor wait.
-func (rs *Rooms) ExpectedRate(p Playback) int64 {
+func (rs *Rooms) ExpectedRate(p Playback) int64 { return rs.ExpectedFlow(p).Rate }
+
+// ExpectedFlow is like ExpectedRate, and also says whether the rate would be sent now.
+func (rs *Rooms) ExpectedFlow(p Playback) Flow {
 	r, err := rs.lockRoom(p.Room)
 	if err != nil {
-		return 0
+		return Flow{}
 	}
 	defer r.mu.Unlock()
 	s := Subscription{
@@ -54,55 +66,84 @@ func (rs *Rooms) ExpectedRate(p Playback) int64 {
 		off: [kinds]bool{audio: p.NoAudio, video: p.NoVideo}, selection: p.Selection,
 	}
 	if !s.isLive() && !r.settings.Wait {
-		return 0
+		return Flow{}
 	}
-	now := time.Now()
-	return s.expectedRate(audio, now) + s.expectedRate(video, now)
+	return s.flow(time.Now())
 }
 
 // ViewerRates returns the sum of the expected rates of the started subscriptions, including
 // those that wait for a publisher. For each of them whose session is a key of started, it
 // sets the value to true. It visits every subscription.
 func (rs *Rooms) ViewerRates(started map[string]bool) (total int64) {
-	for _, r := range rs.occupiedRooms() {
-		r.mu.Lock()
-		now := time.Now()
-		for s := range r.subscriptions.all {
-			if !s.started {
-				continue
-			}
-			total += s.expectedRate(audio, now) + s.expectedRate(video, now)
-			if _, asked := started[s.cfg.Session]; asked {
-				started[s.cfg.Session] = true
-			}
+	for _, f := range rs.Flows() {
+		total += f.Rate
+		if _, asked := started[f.Session]; asked {
+			started[f.Session] = true
 		}
-		r.mu.Unlock()
 	}
 	return total
 }
 
-// expectedRate returns the rate of one kind of the viewer's media. The room's lock must be held.
-func (s *Subscription) expectedRate(k kind, now time.Time) int64 {
+// Flows returns the flow of each started subscription, including those that wait for a publisher.
+func (rs *Rooms) Flows() (flows []Flow) {
+	for _, r := range rs.occupiedRooms() {
+		r.mu.Lock()
+		now := time.Now()
+		for s := range r.subscriptions.all {
+			if s.started {
+				flows = append(flows, s.flow(now))
+			}
+		}
+		r.mu.Unlock()
+	}
+	return flows
+}
+
+// flow requires the room's lock.
+func (s *Subscription) flow(now time.Time) Flow {
+	f := Flow{Session: s.cfg.Session}
+	var stalled int64
+	for _, k := range []kind{audio, video} {
+		rate, t := s.expectedRate(k, now)
+		f.Rate += rate
+		switch {
+		case t == nil:
+		case t.active(now):
+			f.Sending = f.Sending || !t.muted.Load()
+		case t.idleTime(now) >= maxStall:
+			stalled += rate
+		}
+	}
+	if f.Sending {
+		f.Rate -= stalled
+	}
+	f.Sending = f.Sending || f.Rate == 0 && s.isLive() // it has paused its media
+	return f
+}
+
+// expectedRate returns the rate of one kind of the viewer's media, and its track unless it is
+// assumed. The room's lock must be held.
+func (s *Subscription) expectedRate(k kind, now time.Time) (int64, *Track) {
 	r, to := s.room, &s.sinks[k]
 	switch {
 	case s.off[k], s.started && to.out == nil, k == video && (s.cfg.Speakers || s.allocation.layer.Paused):
-		return 0
+		return 0, nil
 	case to.next != nil:
-		return to.next.expectedRate(now)
+		return to.next.expectedRate(now), to.next
 	case to.track != nil && to.limits != layerLimits{}:
-		return to.track.usage.rateWithin(to.limits, to.track.expectedRate(now))
+		return to.track.usage.rateWithin(to.limits, to.track.expectedRate(now)), to.track
 	case to.track != nil:
-		return to.track.expectedRate(now)
+		return to.track.expectedRate(now), to.track
 	}
 	if p := s.publicationOf(k, r.publications[s.target()]); p != nil && p.live() {
 		if t := p.current.choose(k, s.selection, nil); t != nil {
-			return t.expectedRate(now)
+			return t.expectedRate(now), t
 		}
 		if now.Sub(p.current.startTime()) >= rateSettleTime { // until then the track may follow
-			return 0
+			return 0, nil
 		}
 	}
-	return r.assumedRate(k)
+	return r.assumedRate(k), nil
 }
 
 // assumedRate returns the rate of a track that cannot be measured yet: that of the room's

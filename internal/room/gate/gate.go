@@ -96,7 +96,7 @@ func (g *Gate) reserve(
 	access.AdmissionOf(r.labels).Charge(account)
 	r.releaseLink = func() {}
 	if role == load.Viewer {
-		r.releaseLink, err = g.Link.Reserve(r.labels, holder, g.Rooms.ExpectedRate(playback))
+		r.releaseLink, err = g.Link.Reserve(r.labels, holder, g.Rooms.ExpectedFlow(playback))
 		if err != nil {
 			return r, err
 		}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -20,7 +21,7 @@ type Work struct {
 	access.Target        // a destination subscribes, and the others publish
 	Holder        string // see access.Stored
 	Size          int64  // the bytes that it holds beyond those of a client's session
-	// End stops the work when memory is used up. It must not wait.
+	// End stops the work when it has to give way, for memory or on the link. It must not wait.
 	End func()
 }
 
@@ -29,7 +30,7 @@ type Pass struct {
 	// Labels are those of the work's session, if it opens one. They lead to its account.
 	Labels session.Labels
 
-	releaseQuota, releaseLink func()
+	started, releaseQuota, releaseLink func()
 }
 
 // AdmitWork applies the checks of Admit to stored work, before it dials or starts anything.
@@ -41,11 +42,18 @@ func (g *Gate) AdmitWork(ctx context.Context, w Work) (*Pass, error) {
 	}
 	r.releaseLoad() // a server that stalls takes no CPU time
 	memory.AccountOf(r.labels.Value).OnEnd(w.End)
-	return &Pass{Labels: r.labels, releaseQuota: r.releaseQuota, releaseLink: sync.OnceFunc(r.releaseLink)}, nil
+	p := &Pass{Labels: r.labels, releaseQuota: r.releaseQuota, releaseLink: r.releaseLink}
+	p.started = sync.OnceFunc(func() {
+		if w.Action == auth.Subscribe {
+			p.releaseLink = g.Link.Attach(r.labels, func() sfu.Flow { return g.Rooms.ExpectedFlow(playback) }, w.End)
+		}
+	})
+	return p, nil
 }
 
-// Started ends the reservation on the link, which counts a destination once it is live.
-func (p *Pass) Started() { p.releaseLink() }
+// Started tells the link that a destination is live. Only then does it displace others, so that
+// one that cannot connect costs nobody a place. Close must not run at the same time.
+func (p *Pass) Started() { p.started() }
 
 // Close releases everything. Call it when the work has stopped.
 func (p *Pass) Close() {

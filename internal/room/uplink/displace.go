@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
-	"github.com/sluicemedia/sluice/session"
 )
 
 // On a full link, unused reservations give way if they are stale or their callers hold more
-// than the newcomer. The methods in this file require Link.mu.
+// than the newcomer. If that is not enough, consumers may; see shares.go. The
+// methods in this file require Link.mu.
 
-// refusal describes a newcomer for which too few gave way. One that holds and wants at least as
-// much is refused without another search.
+// refusal describes a newcomer for which too few gave way. For one that holds and wants at least
+// as much, the reservations are not searched again unless consumers make up for what was missing.
 type refusal struct {
-	shares fairshare.Shares // without the newcomer
-	share  int
-	rate   int64
+	shares  fairshare.Shares // without the newcomer
+	share   int
+	rate    int64
+	missing int64 // after the reservations that would give way
 }
 
 // yielding returns the reservations that a new one may displace, and the share of each caller.
@@ -37,8 +38,11 @@ func (l *Link) yielding(newcomer *reservation) (unused []*reservation, shares fa
 
 // canMakeRoom reports whether enough would give way for a newcomer and all earlier promises.
 func (l *Link) canMakeRoom(newcomer *reservation) bool {
+	d := demand{holder: newcomer.holder, rate: newcomer.rate, live: newcomer.live}
 	if h := l.hopeless; h != nil && newcomer.rate >= h.rate && h.shares.Of(newcomer.holder) >= h.share {
-		return false
+		if _, left := l.choose(d, h.missing+newcomer.rate-h.rate); left > 0 {
+			return false
+		}
 	}
 	var shares fairshare.Shares
 	missing := newcomer.rate - l.spare()
@@ -54,15 +58,16 @@ func (l *Link) canMakeRoom(newcomer *reservation) bool {
 	for _, r := range yielding {
 		missing -= r.rate
 	}
-	if missing > 0 {
-		l.hopeless = &refusal{shares, shares.Of(newcomer.holder), newcomer.rate}
+	_, left := l.choose(d, missing)
+	if left > 0 {
+		l.hopeless = &refusal{shares, shares.Of(newcomer.holder), newcomer.rate, missing}
 	}
-	return missing <= 0
+	return left <= 0
 }
 
-// makeRoom displaces others for a promised reservation, and returns their sessions, which must be
-// closed so that they cannot connect later. If they have connected since, it displaces the newcomer.
-func (l *Link) makeRoom(newcomer *reservation) (closing []*session.Event) {
+// makeRoom displaces others for a promised reservation, and returns the functions that end them.
+// If too few give way by now, it displaces the newcomer.
+func (l *Link) makeRoom(newcomer *reservation) (ends []func()) {
 	if l.fits(newcomer.rate) {
 		l.setState(newcomer, held)
 		return nil
@@ -72,19 +77,20 @@ func (l *Link) makeRoom(newcomer *reservation) (closing []*session.Event) {
 	slices.SortFunc(others, func(a, b *reservation) int {
 		return cmp.Or(shares.Of(b.holder)-shares.Of(a.holder), a.since.Compare(b.since))
 	})
-	needed := 0
-	for missing := newcomer.rate - l.spare(); missing > 0; needed++ {
-		if needed == len(others) {
-			l.setState(newcomer, displaced)
-			return nil
-		}
+	needed, missing := 0, newcomer.rate-l.spare()
+	for ; missing > 0 && needed < len(others); needed++ {
 		missing -= others[needed].rate
+	}
+	consumers, left := l.choose(demand{holder: newcomer.holder, live: newcomer.live}, missing)
+	if left > 0 {
+		l.setState(newcomer, displaced)
+		return nil
 	}
 	l.setState(newcomer, held)
 	for _, r := range others[:needed] {
 		if l.setState(r, displaced); r.session != nil {
-			closing = append(closing, r.session)
+			ends = append(ends, r.end)
 		}
 	}
-	return closing
+	return append(ends, l.displace(consumers)...)
 }

@@ -9,12 +9,15 @@ package uplink
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/load"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
@@ -37,8 +40,8 @@ const (
 type Config struct {
 	Limit   int64 // 0 means that it is learned
 	Traffic func() Traffic
-	// Rates returns the expected rates of viewers, like sfu.Rooms.ViewerRates, and of destinations.
-	Rates func(started map[string]bool) (viewers, destinations int64)
+	// Flows returns those of the viewers that have started, like sfu.Rooms.Flows.
+	Flows func() []sfu.Flow
 	Log   *slog.Logger
 }
 
@@ -50,16 +53,21 @@ type Link struct {
 	downloads downloads
 	reached   atomic.Bool // something did not fit since the last reading
 
-	sumMu  sync.Mutex // held while Config.Rates runs; guards summed; taken before mu
+	sumMu  sync.Mutex // held while Config.Flows runs; guards summed; taken before mu
 	summed time.Time
 
 	mu              sync.Mutex // guards the fields below; taken before a session's lock
 	limit           int64      // 0 if there is none
-	playing, pushed int64      // from Config.Rates
+	playing, pushed int64      // the rates of viewers and of destinations
+	sending         int64      // the part of them that was being sent at the last sum
+	overloaded      int        // readings in a row; see shed
 	other           int64
 	reserved        int64                // the sum of the reservations that are held
 	reservations    map[any]*reservation // by the Value of a session's labels, or by relayKey
-	hopeless        *refusal             // the last one, until the reservations or the sum change
+	viewers         map[string]*consumer // by session ID
+	destinations    map[*consumer]struct{}
+	ranking         *ranking // nil after a change
+	hopeless        *refusal // the last one, until the reservations or the sum change
 	refused         uint64
 	refusedAt       time.Time // of the last refusal; zero once the link has reopened
 	refusedRate     int64
@@ -67,7 +75,7 @@ type Link struct {
 
 // New returns a Link. The caller runs Run, and passes session events to OnSession.
 func New(cfg Config) *Link {
-	l := &Link{cfg: cfg, limit: cfg.Limit, reservations: map[any]*reservation{}}
+	l := &Link{cfg: cfg, limit: cfg.Limit, reservations: map[any]*reservation{}, viewers: map[string]*consumer{}, destinations: map[*consumer]struct{}{}}
 	l.limitBacklogs()
 	return l
 }
@@ -103,6 +111,7 @@ func (l *Link) Run(ctx context.Context) {
 		l.limitBacklogs()
 		l.mu.Unlock()
 		l.refresh()
+		l.shed(l.cfg.Limit > 0 || after.FullAt.After(before.FullAt))
 		l.reopen(now)
 		before, since = after, now
 	}
@@ -127,23 +136,52 @@ func (l *Link) sum() {
 	if time.Since(l.summed) < maxSumAge {
 		return
 	}
-	started := map[string]bool{}
 	l.mu.Lock()
-	for _, r := range l.reservations {
-		if r.session != nil {
-			started[r.session.Session] = false
-		}
-	}
+	destinations := slices.Collect(maps.Keys(l.destinations))
 	l.mu.Unlock()
-	playing, pushed := l.cfg.Rates(started)
+	flows, pushed := l.cfg.Flows(), make(map[*consumer]sfu.Flow, len(destinations))
+	for _, c := range destinations {
+		pushed[c] = c.flow()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.playing, l.pushed, l.summed, l.hopeless = playing, pushed, time.Now(), nil
+	now := time.Now()
+	l.playing, l.pushed, l.sending, l.summed = 0, 0, 0, now
+	count := func(total *int64, c *consumer, f sfu.Flow) {
+		if c != nil {
+			f.Rate = c.update(f, now)
+		}
+		*total += f.Rate
+		if f.Sending {
+			l.sending += f.Rate
+		}
+	}
+	for _, f := range flows {
+		c := l.viewers[f.Session]
+		count(&l.playing, c, f)
+		if c != nil && !c.started {
+			c.started = true
+			l.remove(c.key)
+		}
+	}
+	for c := range l.destinations {
+		f, known := pushed[c]
+		if !known { // attached meanwhile
+			f = sfu.Flow{Rate: c.rate, Sending: c.sending}
+		}
+		count(&l.pushed, c, f)
+	}
 	for key, r := range l.reservations {
-		if r.session != nil && started[r.session.Session] || r.hold > 0 && time.Since(r.since) >= r.hold {
+		if r.hold > 0 && now.Sub(r.since) >= r.hold {
 			l.remove(key)
 		}
 	}
+	l.changed()
+}
+
+// changed must follow a change of the consumers or the reservations. The caller holds mu.
+func (l *Link) changed() {
+	l.hopeless, l.ranking = nil, nil
 	l.limitBacklogs()
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const mbit = 1_000_000
@@ -20,8 +22,7 @@ const mbit = 1_000_000
 type fakeNode struct {
 	*Link
 	mu      sync.Mutex // guards the fields below
-	started []string
-	pushed  int64
+	started []sfu.Flow
 	traffic Traffic
 }
 
@@ -35,13 +36,10 @@ func startNode(t *testing.T, limit int64) *fakeNode {
 			defer n.mu.Unlock()
 			return n.traffic
 		},
-		Rates: func(started map[string]bool) (int64, int64) {
+		Flows: func() []sfu.Flow {
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			for _, id := range n.started {
-				started[id] = true
-			}
-			return int64(len(n.started)) * mbit, n.pushed
+			return slices.Clone(n.started)
 		},
 	})
 	go n.Run(t.Context())
@@ -79,11 +77,12 @@ func (n *fakeNode) offer(host byte) *viewer {
 		Connected: func() bool { return v.connected }, Usage: func() session.Usage { return session.Usage{} },
 		Close: func(session.Cause) {
 			v.closed = true
-			n.OnSession(session.Event{Type: session.Left, Labels: v.event.Labels})
+			v.setFlow(0, false)
+			n.OnSession(session.Event{Type: session.Left, Session: v.event.Session, Labels: v.event.Labels})
 		},
 	}
 	var err error
-	if v.done, err = n.Reserve(v.event.Labels, fairshare.Holder{Subnet: netip.AddrFrom4([4]byte{192, 0, 2, host})}, mbit); err != nil {
+	if v.done, err = n.Reserve(v.event.Labels, fairshare.Holder{Subnet: netip.AddrFrom4([4]byte{192, 0, 2, host})}, sfu.Flow{Rate: mbit, Sending: true}); err != nil {
 		return nil
 	}
 	return v
@@ -93,6 +92,17 @@ func (v *viewer) answer() *viewer {
 	v.node.OnSession(v.event)
 	v.done()
 	return v
+}
+
+// setFlow starts the viewer or changes its flow. The rate 0 ends it.
+func (v *viewer) setFlow(rate int64, sending bool) {
+	n := v.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.started = slices.DeleteFunc(n.started, func(f sfu.Flow) bool { return f.Session == v.event.Session })
+	if rate > 0 {
+		n.started = append(n.started, sfu.Flow{Session: v.event.Session, Rate: rate, Sending: sending})
+	}
 }
 
 // wantRoom checks how many of 100 concurrent offers are admitted, and lets them fail.
@@ -128,9 +138,7 @@ func TestViewerCountsOnceInEveryState(t *testing.T) {
 		v.connected = true
 		time.Sleep(time.Minute)
 		n.wantRoom(t, 4)
-		n.mu.Lock()
-		n.started = []string{v.event.Session}
-		n.mu.Unlock()
+		v.setFlow(mbit, true)
 		n.wantRoom(t, 4)
 		time.Sleep(maxSumAge)
 		n.wantRoom(t, 4)
@@ -255,9 +263,7 @@ func TestLearnedCapacity(t *testing.T) {
 func TestFalseLimitGoesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startNode(t, 0)
-		n.mu.Lock()
-		n.pushed = mbit / 2
-		n.mu.Unlock()
+		n.Attach(n.offer(1).event.Labels, func() sfu.Flow { return sfu.Flow{Rate: mbit / 2, Sending: true} }, func() {})
 		n.send(minReadings, 2, 1)
 		time.Sleep(probeAfter)
 		n.wantRoom(t, 1) // although the limit is below one stream

@@ -6,6 +6,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
@@ -26,6 +27,7 @@ type reservation struct {
 	since   time.Time
 	hold    time.Duration // after which it ends; 0 for a viewer that has not started
 	holder  fairshare.Holder
+	live    bool           // the rate would be sent at once
 	session *session.Event // nil until the offer is answered
 }
 
@@ -52,14 +54,15 @@ func (r *reservation) isUnused() bool {
 	return !r.session.Connected()
 }
 
-// Reserve admits a viewer of the given rate, or returns the problem "overloaded". The session
+// Reserve admits a viewer with the given flow, or returns the problem "overloaded". The session
 // must be opened with the labels, whose Value identifies it. The caller calls done after it has
 // answered or refused the offer.
-func (l *Link) Reserve(labels session.Labels, holder fairshare.Holder, rate int64) (done func(), err error) {
+func (l *Link) Reserve(labels session.Labels, holder fairshare.Holder, flow sfu.Flow) (done func(), err error) {
+	rate := flow.Rate
 	if !l.refresh() {
-		return func() {}, nil
+		rate = 0 // only the holder is kept, for a limit that is learned later
 	}
-	r := &reservation{rate: rate, since: time.Now(), holder: holder}
+	r := &reservation{rate: rate, since: time.Now(), holder: holder.WithSubnet(), live: flow.Sending}
 	l.mu.Lock()
 	if !l.admits(rate) {
 		r.state = promised
@@ -108,17 +111,30 @@ func (l *Link) Raise(labels session.Labels, from, to int64) error {
 		r.since, to = time.Now(), to-from
 	}
 	more := max(0, to-r.rate)
-	fits := l.admits(more)
+	ends, fits := l.takeRoom(l.demandOf(labels, more))
 	if fits {
 		l.remove(labels.Value)
 		r.rate += more
 		l.add(labels.Value, r)
 	}
 	l.mu.Unlock()
+	run(ends)
 	if !fits {
 		return l.refuse(more)
 	}
 	return nil
+}
+
+// demandOf describes a session that wants a higher rate. The caller holds mu.
+func (l *Link) demandOf(labels session.Labels, rate int64) demand {
+	if rate > 0 && !l.fits(rate) { // otherwise the search is not needed
+		for _, c := range l.viewers {
+			if c.key == labels.Value {
+				return demand{holder: c.holder, rate: rate, live: c.sending}
+			}
+		}
+	}
+	return demand{rate: rate, onlyIdle: true}
 }
 
 // ReserveRelay reserves the rate for relaying a room to another node, and reports whether it fits.
@@ -126,38 +142,48 @@ func (l *Link) ReserveRelay(room, node string, rate int64) bool {
 	if !l.refresh() {
 		return true
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	key := relayKey{room, node}
-	if l.reservations[key] == nil && l.admits(rate) {
-		l.add(key, &reservation{rate: rate, since: time.Now(), hold: relayHold})
+	var ends []func()
+	l.mu.Lock()
+	fits := l.reservations[key] != nil
+	if !fits {
+		ends, fits = l.takeRoom(demand{rate: rate, live: true, onlyIdle: true})
+		if fits {
+			l.add(key, &reservation{rate: rate, since: time.Now(), hold: relayHold})
+		}
 	}
-	return l.reservations[key] != nil
+	l.mu.Unlock()
+	run(ends)
+	return fits
 }
 
 // OnSession ties a reservation to its session. Only then does it displace others, so that an
 // offer that fails costs nobody a place.
 func (l *Link) OnSession(e session.Event) {
-	var closing []*session.Event
+	var ends []func()
 	l.mu.Lock()
 	switch r := l.reservations[e.Labels.Value]; {
-	case r == nil:
-	case e.Type == session.Joined:
-		r.session = new(e)
-		if r.state == promised {
-			closing = l.makeRoom(r)
-		}
-		if r.state == displaced { // while its offer was being read
-			closing = append(closing, r.session)
-		}
 	case e.Type == session.Left:
 		l.remove(e.Labels.Value)
+		delete(l.viewers, e.Session)
+		l.ranking = nil
+	case e.Type == session.Joined && r != nil:
+		r.session = new(e)
+		c := newConsumer(r.holder, func() { e.Close(session.CauseOverloaded) })
+		c.key, l.viewers[e.Session] = e.Labels.Value, c
+		if r.state == promised {
+			ends = l.makeRoom(r)
+		}
+		if r.state == displaced { // while its offer was being read
+			ends = append(ends, r.end)
+		}
 	}
 	l.mu.Unlock()
-	for _, s := range closing {
-		s.Close(session.CauseNoICE)
-	}
+	run(ends)
 }
+
+// end closes the session of a reservation that has given way, so that it cannot connect later.
+func (r *reservation) end() { r.session.Close(session.CauseNoICE) }
 
 func (l *Link) add(key any, r *reservation) {
 	l.reservations[key] = r
@@ -180,7 +206,7 @@ func (l *Link) setState(r *reservation, to state) {
 // count accounts for a reservation that comes or goes.
 func (l *Link) count(r *reservation, change int64) {
 	if change != 0 {
-		l.hopeless = nil
+		l.hopeless, l.ranking = nil, nil
 	}
 	if r.state == held {
 		l.reserved += change

@@ -15,7 +15,7 @@ type Traffic struct {
 	// this host has Dropped.
 	Packets, Retransmitted, Dropped uint64
 	Payload                         uint64    // bytes of Packets, without retransmissions
-	Other                           uint64    // bytes of the traffic that Config.Rates and CountDownload leave out
+	Other                           uint64    // bytes of the traffic that the consumers and CountDownload leave out
 	FullAt                          time.Time // of the last sign of a full link
 }
 

@@ -1,0 +1,166 @@
+package uplink
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
+)
+
+// On a full link, consumers give way if they are idle or their callers take much more than
+// another. The methods in this file require Link.mu, except for shed.
+
+const (
+	// shareMargin is the part of the limit by which a caller's rates must exceed another's, summed
+	// over its address, credential and identity. A household does not lose a viewer to a neighbour.
+	shareMargin = 0.25
+	// The link is overloaded if it has to send overloadShare times its limit for overloadReadings
+	// readings in a row. Below that it has headroom, and until then viewers can adapt.
+	overloadShare    = 1.2
+	overloadReadings = 4
+)
+
+// weight returns a rate in kbit/s, so that sums fit an int.
+func weight(rate int64) int { return int(rate / 1000) }
+
+// shareOf returns the share of a caller that takes only this rate, and has nothing in common with others.
+func shareOf(rate int64) int {
+	var s fairshare.Shares
+	s.AddWeight(fairshare.Holder{}, weight(rate))
+	return s.Of(fairshare.Holder{})
+}
+
+// ranking holds the callers' shares of the link.
+type ranking struct {
+	shares fairshare.Shares // of consumers and reservations
+	// The consumers with a rate. Those of the largest caller come first, and of them the newest.
+	idle, others []*consumer
+}
+
+func (l *Link) rank() *ranking {
+	if l.ranking != nil {
+		return l.ranking
+	}
+	k, now := &ranking{}, time.Now()
+	for _, r := range l.reservations {
+		if r.hold == 0 && r.state != displaced {
+			k.shares.AddWeight(r.holder, weight(r.rate))
+		}
+	}
+	all := slices.AppendSeq(slices.Collect(maps.Values(l.viewers)), maps.Keys(l.destinations))
+	all = slices.DeleteFunc(all, func(c *consumer) bool { return c.rate == 0 })
+	for _, c := range all {
+		k.shares.AddWeight(c.holder, weight(c.rate))
+	}
+	shares := make(map[*consumer]int, len(all))
+	for _, c := range all {
+		shares[c] = k.shares.Of(c.holder)
+	}
+	slices.SortFunc(all, func(a, b *consumer) int { return cmp.Or(shares[b]-shares[a], b.since.Compare(a.since)) })
+	for _, c := range all {
+		if c.isIdle(now) {
+			k.idle = append(k.idle, c)
+		} else {
+			k.others = append(k.others, c)
+		}
+	}
+	l.ranking = k
+	return k
+}
+
+// demand describes for whom consumers would give way.
+type demand struct {
+	holder fairshare.Holder
+	rate   int64 // that it wants and that the ranking does not include yet
+	live   bool  // that rate would be sent
+	// onlyIdle is set if there is no caller to compare with, as for a relay.
+	onlyIdle bool
+	// urgent is set on an overloaded link. Otherwise a caller keeps a destination that is all it
+	// takes, because one viewer is no reason to end a broadcast.
+	urgent bool
+}
+
+// choose returns the consumers that give way to a demand for the missing rate, and what is still
+// missing then. A learned limit may be wrong, so it takes no media from anybody.
+func (l *Link) choose(d demand, missing int64) (chosen []*consumer, left int64) {
+	if missing <= 0 {
+		return nil, missing
+	}
+	k := l.rank()
+	if d.live {
+		for _, c := range k.idle {
+			chosen = append(chosen, c)
+			if missing -= c.rate; missing <= 0 {
+				return chosen, missing
+			}
+		}
+	} else {
+		chosen, missing = l.chooseLarger(k.idle, d, nil, missing)
+	}
+	if l.cfg.Limit == 0 || d.onlyIdle {
+		return chosen, missing
+	}
+	return l.chooseLarger(k.others, d, chosen, missing)
+}
+
+// chooseLarger adds to chosen the candidates whose callers exceed the demand's by the margin. The
+// demand counts as granted, so that two callers do not take turns in displacing each other.
+func (l *Link) chooseLarger(candidates []*consumer, d demand, chosen []*consumer, missing int64) (_ []*consumer, left int64) {
+	var change fairshare.Shares
+	change.AddWeight(d.holder, weight(d.rate))
+	for _, c := range chosen {
+		change.AddWeight(c.holder, -weight(c.rate))
+	}
+	before, margin := &l.rank().shares, max(1, shareOf(int64(shareMargin*float64(l.limit)/3)))
+	after := func(h fairshare.Holder) int { return before.Of(h) + change.Of(h) }
+	mostGained := max(0, change.Of(d.holder))
+	for _, c := range candidates {
+		least := after(d.holder) + margin
+		if missing <= 0 || before.Of(c.holder)+mostGained < least {
+			break
+		}
+		isKept := !d.urgent && c.flow != nil && c.sending && after(c.holder) <= shareOf(c.rate)
+		if after(c.holder) >= least && !isKept {
+			chosen, missing = append(chosen, c), missing-c.rate
+			change.AddWeight(c.holder, -weight(c.rate))
+		}
+	}
+	return chosen, missing
+}
+
+// takeRoom displaces consumers so that the rate fits, unless too few give way. It returns the
+// functions that end them.
+func (l *Link) takeRoom(d demand) (ends []func(), fits bool) {
+	if l.admits(d.rate) {
+		return nil, true
+	}
+	chosen, left := l.choose(d, d.rate-l.spare())
+	if left > 0 {
+		return nil, false
+	}
+	return l.displace(chosen), true
+}
+
+// shed follows each reading. Rates can rise after their admission, so on an overloaded link the
+// largest callers give way to the smallest. trusted says that the limit is known to be real.
+func (l *Link) shed(trusted bool) {
+	l.mu.Lock()
+	if l.overloaded++; l.limit == 0 || float64(l.sending) <= overloadShare*float64(l.limit) {
+		l.overloaded = 0
+	}
+	var chosen []*consumer
+	if trusted && l.overloaded >= overloadReadings {
+		sending := slices.DeleteFunc(slices.Clone(l.rank().others), func(c *consumer) bool { return !c.sending })
+		if len(sending) > 0 {
+			chosen, _ = l.chooseLarger(sending, demand{holder: sending[len(sending)-1].holder, urgent: true}, nil, l.sending-l.limit)
+		}
+	}
+	ends := l.displace(chosen)
+	l.mu.Unlock()
+	if len(ends) > 0 {
+		l.cfg.Log.Warn("link overloaded: ending viewers of the callers that take the most", append(l.logAttrs(), "viewers", len(ends))...)
+	}
+	run(ends)
+}
