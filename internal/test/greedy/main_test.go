@@ -7,8 +7,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,7 +30,8 @@ const shortSeeds, longSeeds = "15,27,51,56,72", "1-100"
 // TestMain also makes the test binary serve as the node, which saves building another.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
-		os.Exit(cli.Run(context.Background(), os.Args[1:], nil, os.Stdout, os.Stderr))
+		ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+		os.Exit(cli.Run(ctx, os.Args[1:], nil, os.Stdout, os.Stderr))
 	}
 	m.Run()
 }
@@ -79,6 +82,6 @@ func run(t *testing.T, s scenario) {
 	c.leave()
 	n.wantReturned(t, before)
 	normal.wantNoLoss(t)
-	t.Logf("result: %v: %d of %d opened, peak %v, heap %v, ledger %v, %.1f s",
-		s, c.opened.Load(), c.tried.Load(), n.wantPeakWithinLimit(t), growth.heap, growth.ledger, time.Since(began).Seconds())
+	t.Logf("result: %v: %d of %d opened, peak %v, heap %v, ledger %v, CPU %.1f s in %.1f s",
+		s, c.opened.Load(), c.tried.Load(), n.wantPeakWithinLimit(t), growth.heap, growth.ledger, n.CPU(t).Seconds(), time.Since(began).Seconds())
 }

@@ -80,7 +80,7 @@ func (c *caller) awaitSources(reached *atomic.Int64, count int) {
 	for before := int64(0); reached.Load() > before && reached.Load() < int64(count); time.Sleep(500 * time.Millisecond) {
 		before = reached.Load()
 	}
-	c.t.Logf("%d of %d sources have connected", reached.Load(), count)
+	c.t.Logf("%d sources have made %d connections", count, reached.Load())
 }
 
 // accept calls handle on a new goroutine for each connection.
@@ -95,22 +95,24 @@ func (c *caller) accept(l net.Listener, handle func(net.Conn)) {
 	}
 }
 
-// stallResponses begins a response to each connection, and never ends its headers.
+// stallResponses begins a response to each connection, and never ends its headers. Every second
+// one is far above the limit, in case that is not enforced.
 func (c *caller) stallResponses(l net.Listener, status string, limit int, reached func()) {
-	response := []byte(status + "\r\n" + headerLines(limit/c.size.inputShare))
+	responses := []string{headerLines(limit / c.size.inputShare), headerLines(500_000)}
+	var count atomic.Int64
 	c.accept(l, func(socket net.Conn) {
 		defer socket.Close()
 		if _, err := socket.Read(make([]byte, 1)); err == nil {
 			reached()
-			_, _ = socket.Write(response)      // the node may close it at any time
-			_, _ = io.Copy(io.Discard, socket) // likewise
+			fmt.Fprint(socket, status, "\r\n", responses[count.Add(1)%2])
+			_, _ = io.Copy(io.Discard, socket) // until either side closes it
 		}
 	})
 }
 
 func serveWHEP(c *caller, l net.Listener, reached func()) {
 	if c.stage == handshake {
-		c.stallResponses(l, "HTTP/1.1 201 Created", 60_000, reached)
+		c.stallResponses(l, "HTTP/1.1 201 Created", 15_000, reached)
 		return
 	}
 	c.serveHTTP(l, func(w http.ResponseWriter, r *http.Request) {
@@ -135,7 +137,7 @@ const cameraSDP = "v=0\r\no=- 0 0 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n" +
 // serveRTSP is a camera. That of package camera sends the same to all, and only what is valid.
 func serveRTSP(c *caller, l net.Listener, reached func()) {
 	if c.stage == handshake {
-		c.stallResponses(l, "RTSP/1.0 200 OK", 500_000, reached)
+		c.stallResponses(l, "RTSP/1.0 200 OK", 30_000, reached)
 		return
 	}
 	c.accept(l, func(socket net.Conn) {
