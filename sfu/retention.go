@@ -62,7 +62,7 @@ func (t *Track) expire(now time.Time) {
 		r.longUntil = now.Add(longRetentionHold)
 	}
 	cutoff := now.Add(-shortRetention)
-	if allowance := t.account.Allowance(); int64(t.charged) > allowance { // the publisher has to give way
+	if allowance := t.account.Allowance(); t.account.Size() > allowance { // the publisher has to give way
 		if int64(t.cache.size()) > allowance {
 			t.cache.reset()
 		}

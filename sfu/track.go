@@ -134,7 +134,6 @@ type Track struct {
 	keyTime      uint32     // its timestamp
 	gop          gop
 	cache        keyframeCache
-	charged      int // bytes of packets; see charge
 	targets      []target
 	outs         []output // parallel to targets; fan-out iterates over this
 	// restricted is the number of targets with SVC limits.

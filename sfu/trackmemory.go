@@ -12,8 +12,6 @@ const (
 	// trackOverhead estimates the bytes of a track without packets: its ring's slots, its read
 	// buffer and goroutine, and the unused parts of its slabs.
 	trackOverhead = 64 << 10
-	// chargeBlock is the step in bytes in which a track's packets are charged.
-	chargeBlock = 32 << 10
 	// storedOverhead is what a stored packet takes besides its payload.
 	storedOverhead = int(unsafe.Sizeof(egress.Packet{}) + unsafe.Sizeof(uintptr(0))) //nolint:gosec // only sizes
 )
@@ -37,16 +35,9 @@ func (t *Track) openAccount() {
 	t.account.Set(trackOverhead)
 }
 
-// charge updates the account if the stored packets have changed by a block. The ring and the
-// cache both end with the newest packet, so the larger holds nearly all of the other. The
-// track's lock must be held.
-func (t *Track) charge() {
-	held := max(t.ring.bytes, t.cache.size())
-	if held > t.charged || held < t.charged-2*chargeBlock {
-		t.charged = held + chargeBlock
-		t.account.Set(int64(trackOverhead + t.charged))
-	}
-}
+// charge updates the account. The ring and the cache both end with the newest packet, so the larger
+// holds nearly all of the other. The track's lock must be held.
+func (t *Track) charge() { t.account.SetRounded(trackOverhead + max(t.ring.bytes, t.cache.size())) }
 
 // shrink applies a lower allowance without waiting for the next packet.
 func (t *Track) shrink() {
