@@ -39,6 +39,16 @@ type Cluster struct {
 	Frames []Placed      // in decoding order within each track
 }
 
+// sizeHint returns about the encoded size of the cluster, and at most maxCluster.
+func (c *Cluster) sizeHint() int {
+	const header, perFrame = 256, 16
+	size := header + len(c.Note)
+	for i := range c.Frames {
+		size += perFrame + len(c.Frames[i].Data)
+	}
+	return min(size, maxCluster)
+}
+
 // Placed is a frame with its track and time in a file.
 type Placed struct {
 	frames.Frame
@@ -61,7 +71,6 @@ type Writer struct {
 	chain     chain
 	index     index
 	numTracks int
-	buf       []byte
 }
 
 // Create writes the header of a spool file to an empty file, with a single write.
@@ -95,15 +104,13 @@ func (w *Writer) Write(c Cluster) error {
 	if c.Time < 0 || len(c.Note) > maxCluster/2 {
 		return errors.New("matroska: cluster has a negative time or an oversized note")
 	}
-	b, body := w.chain.beginCluster(w.buf[:0], ticks(c.Time), c.Note)
+	// The buffer is not kept: one for each open file would be memory that no account explains.
+	b, body := w.chain.beginCluster(make([]byte, 0, c.sizeHint()), ticks(c.Time), c.Note)
 	for i := range c.Frames {
 		var err error
 		if b, err = w.appendFrame(b, c.Time, &c.Frames[i]); err != nil {
 			return fmt.Errorf("matroska: frame %d of cluster: %w", i, err)
 		}
-	}
-	if w.buf = b; cap(b) > 4*len(b)+1<<20 {
-		w.buf = nil // do not keep the buffer of one unusually large cluster
 	}
 	endChecked(b, body)
 	at := w.size
