@@ -11,10 +11,11 @@ const (
 	// limitsInterval is how often the limits are read. They can change at run time.
 	limitsInterval = 500 * time.Millisecond
 
-	// Memory that a session is expected to need, in bytes. That of a publisher is
-	// mostly its keyframe cache.
+	// Memory that a session is expected to need, in bytes. A publisher's keyframe cache is
+	// left out: it gives way when memory is short, and one caller's unconnected offers
+	// must not keep all viewers out.
 	viewerMemory    = 64 << 10
-	publisherMemory = 2 << 20
+	publisherMemory = 128 << 10
 )
 
 // limitReader reads the Limits of this process.
