@@ -149,7 +149,7 @@ func releaseScenarios() []scenario {
 			name: "rooms", title: "30 rooms of two viewers at 600 kbit/s",
 			// Memory grows until the buffers for retransmission are full.
 			load: load{viewers: []int{2}, rooms: 30, bitrate: cameraBitrate, extraSettle: 7 * time.Second}, against: base, brief: true,
-			rows: []measure{cpu(sameCost), cores, perRoom(sameCost), p50, p99, loss(0), notConnected()},
+			rows: []measure{cpu(target{ratioAtMost, 1.08}), cores, perRoom(sameCost), p50, p99, loss(0), notConnected()},
 		},
 		{
 			name: "many", title: "300 rooms of two viewers at 100 kbit/s and 10 frames per second without audio, against 30 such rooms",
