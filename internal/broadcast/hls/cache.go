@@ -184,6 +184,13 @@ func (c *cache) expire() {
 	c.removeIf(func(e *entry) bool { return !now.Before(e.expires) })
 }
 
+// removeRoom removes the entries of a room.
+func (c *cache) removeRoom(room string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.removeIf(func(e *entry) bool { return e.request.room == room })
+}
+
 // removeIf deletes the entries that match, the oldest first. c.mu is held.
 func (c *cache) removeIf(matches func(*entry) bool) {
 	for element := c.order.Front(); element != nil; {

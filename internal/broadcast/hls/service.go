@@ -235,6 +235,9 @@ func (s *Service) Apply(c cluster.Change) {
 	if c.Kind == cluster.Reloaded || c.Before != nil && c.Before.HLS {
 		s.rooms.clear()
 	}
+	if c.Before != nil && c.Before.HLS && (c.Room == nil || !c.Room.HLS) {
+		s.cache.removeRoom(c.Before.Name)
+	}
 	s.origin.apply(c)
 }
 

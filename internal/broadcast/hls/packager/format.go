@@ -188,9 +188,19 @@ type fragment struct {
 	filler   bool           // the samples are not the publisher's
 }
 
+// maxSize returns an upper bound of the bytes that marshal returns.
+func (f *fragment) maxSize() int {
+	const boxes, perSample = 256, 16
+	size := boxes
+	for _, s := range f.samples {
+		size += perSample + len(s.Payload)
+	}
+	return size
+}
+
 // marshal returns the fragment's moof and mdat boxes.
 func (f *fragment) marshal(number int) ([]byte, error) {
-	var b seekablebuffer.Buffer
+	b := seekablebuffer.Buffer{Buffer: *bytes.NewBuffer(make([]byte, 0, f.maxSize()))}
 	part := fmp4.Part{SequenceNumber: uint32(number), Tracks: []*fmp4.PartTrack{{ID: trackID, BaseTime: uint64(f.start), Samples: f.samples}}}
 	err := part.Marshal(&b)
 	return b.Bytes(), err

@@ -25,6 +25,8 @@ const (
 	targetMargin    = 30 * time.Millisecond
 	opusMargin      = 120 * time.Millisecond // the longest Opus packet
 	maxSegmentBytes = 32 << 20
+	// shortSegmentBytes replaces maxSegmentBytes while the room has to give way.
+	shortSegmentBytes = 4 << 20
 
 	// A part waits for media that is overdue by up to flowingGrace, or by stalledGrace if
 	// the last part lacked it too.
@@ -184,7 +186,7 @@ func (m *muxer) writePart() {
 		m.writeAudio(false)
 	}
 	m.at = end
-	if last || m.window.largestOpenSegment() >= maxSegmentBytes {
+	if last || m.window.hasFullSegment() {
 		m.endSegment()
 	}
 }

@@ -213,7 +213,7 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 		b.feed(time.Second, 2<<10, 25)
 		held := 0
 		for _, s := range b.video[0].rendition.Segments {
-			held += len(s.Data)
+			held += s.size()
 		}
 		if held != b.window.bytes || held > b.window.maxBytes {
 			t.Fatalf("got %d bytes, counted as %d, want at most %d", held, b.window.bytes, b.window.maxBytes)

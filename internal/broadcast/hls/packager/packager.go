@@ -77,7 +77,7 @@ func Start(cfg Config) (*Packager, error) {
 		return nil, fmt.Errorf("following the room: %w", err)
 	}
 	m.window.account = account
-	m.window.charge()
+	m.window.charge(0)
 	resumed := cfg.Resume != nil
 	cfg.Resume = nil // it would keep the old segments in memory
 	pipe := &pipeline{
@@ -142,8 +142,7 @@ func (p *Packager) Playlist(ctx context.Context, name string, msn, part int) ([]
 func (p *Packager) Object(ctx context.Context, name string) ([]byte, error) {
 	b, err := p.window.object(ctx, name)
 	if !p.window.isSegment(name) {
-		// A part's slice would keep its whole segment, or an array that the segment has outgrown,
-		// in a cache that counts only the part.
+		// A part's slice would keep its whole segment in a cache that counts only the part.
 		b = bytes.Clone(b)
 	}
 	return b, err

@@ -93,7 +93,7 @@ func appendSegment(b []byte, s *segment, withParts bool) []byte {
 	if !s.Closed {
 		return b
 	}
-	if len(s.Data) == 0 {
+	if s.size() == 0 {
 		b = append(b, "#EXT-X-GAP\n"...)
 	}
 	return fmt.Appendf(b, "#EXTINF:%.5f,\n%s\n", s.Duration.Seconds(), s.Name)

@@ -40,17 +40,30 @@ type segment struct {
 	InitName      string
 	Init          []byte
 	Parts         []part
-	Data          []byte // the parts, concatenated
+	Data          []byte // the parts, concatenated; nil until it is closed
 	Closed        bool
 	Frames        int  // number of samples
 	Filled        bool // some parts are not the publisher's
 	Leading       bool // it is a gap before the rendition's first media
+
+	// open has the data of each part until the segment is closed. One slice that grew with the
+	// parts would leave ever larger holes in the heap.
+	open [][]byte
+}
+
+// size returns the bytes of the segment's media.
+func (s *segment) size() int {
+	if n := len(s.Parts); n > 0 && !s.Closed {
+		return s.Parts[n-1].To
+	}
+	return len(s.Data)
 }
 
 // asGap returns a closed copy of s without media and parts.
 func (s *segment) asGap() *segment {
 	gap := *s
 	gap.Parts, gap.Data, gap.Frames, gap.Closed, gap.Filled = nil, nil, 0, true, true
+	gap.open = nil
 	return &gap
 }
 
@@ -132,14 +145,14 @@ func (r *rendition) rates() (peak, average int) {
 	var bytes int
 	var total time.Duration
 	for i, s := range r.Segments {
-		if len(s.Data) == 0 {
+		if s.size() == 0 {
 			continue
 		}
-		bytes, total = bytes+len(s.Data), total+s.Duration
+		bytes, total = bytes+s.size(), total+s.Duration
 		// The peak counts runs of segments that are not too short (RFC 8216bis section 4.1).
 		size, length := 0, time.Duration(0)
 		for _, next := range r.Segments[i:] {
-			if size, length = size+len(next.Data), length+next.Duration; length >= minSegment {
+			if size, length = size+next.size(), length+next.Duration; length >= minSegment {
 				peak = max(peak, int(float64(8*size)/length.Seconds()))
 				break
 			}

@@ -1,7 +1,6 @@
 package packager
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -54,6 +53,9 @@ func (o object) bytes() []byte {
 		return slices.Clip(o.segment.Data)
 	case initSection:
 		return slices.Clip(o.segment.Init)
+	}
+	if !o.segment.Closed {
+		return slices.Clip(o.segment.open[o.part])
 	}
 	p := o.segment.Parts[o.part]
 	return o.segment.Data[p.From:p.To:p.To]
@@ -159,17 +161,20 @@ func (w *window) add(r *rendition, at time.Duration, f fragment) {
 		r.Width, r.Height = f.format.width, f.format.height
 	}
 	r.Parts++
-	p := part{Name: w.partName(r, r.Parts), Duration: f.duration, From: len(s.Data), To: len(s.Data)}
+	p := part{Name: w.partName(r, r.Parts), Duration: f.duration, From: s.size(), To: s.size()}
+	var data []byte
 	if len(f.samples) > 0 {
-		data, err := f.marshal(r.Parts)
+		w.charge(2 * f.maxSize()) // the library also copies the samples
+		var err error
+		data, err = f.marshal(r.Parts)
 		if err != nil {
 			w.writeErr = fmt.Errorf("writing a part of %s: %w", r.Name, err)
 		}
-		s.Data, w.bytes = append(s.Data, data...), w.bytes+len(data)
-		p.To, p.Independent = len(s.Data), slices.ContainsFunc(f.samples, func(s *fmp4.Sample) bool { return !s.IsNonSyncSample })
+		w.bytes += len(data)
+		p.To, p.Independent = p.From+len(data), slices.ContainsFunc(f.samples, func(s *fmp4.Sample) bool { return !s.IsNonSyncSample })
 		w.objects[p.Name] = object{s, len(s.Parts)}
 	}
-	s.Parts, s.Duration = append(s.Parts, p), s.Duration+f.duration
+	s.Parts, s.open, s.Duration = append(s.Parts, p), append(s.open, data), s.Duration+f.duration
 	s.Frames, s.Filled = s.Frames+len(f.samples), s.Filled || f.filler
 }
 
@@ -208,7 +213,8 @@ func (w *window) addLeadingGaps(r *rendition, at time.Duration, f *format) {
 func (w *window) endSegment() {
 	for _, r := range w.renditions {
 		if s := r.last(); s != nil && !s.Closed {
-			s.Closed, s.Data = true, bytes.Clone(s.Data) // without the spare capacity
+			w.charge(s.size())
+			s.Closed, s.Data, s.open = true, slices.Concat(s.open...), nil
 			w.index(s)
 		}
 	}
@@ -240,13 +246,15 @@ func (w *window) discontinuity() {
 	}
 }
 
-func (w *window) largestOpenSegment() (size int) {
+// hasFullSegment reports whether an open segment has to end because of its size.
+func (w *window) hasFullSegment() bool {
+	size := 0
 	for _, r := range w.renditions {
 		if s := r.last(); s != nil && !s.Closed {
-			size = max(size, len(s.Data))
+			size = max(size, s.size())
 		}
 	}
-	return size
+	return int64(size) >= min(maxSegmentBytes, max(w.account.Allowance(), shortSegmentBytes))
 }
 
 // evict removes the expired segments of all renditions. Beyond maxBytes or the allowance it also
@@ -272,7 +280,7 @@ func (w *window) evict() {
 	if w.abandoned {
 		w.dropMedia(kept, w.sequence, 0)
 	}
-	w.charge()
+	w.charge(0)
 }
 
 // dropMedia turns the segments from one sequence number up to another into gaps, until the window
@@ -281,7 +289,7 @@ func (w *window) dropMedia(from, to int, limit int64) {
 	for sequence := from; int64(w.bytes) > limit && sequence < to; sequence++ {
 		for _, r := range w.renditions {
 			i, found := slices.BinarySearchFunc(r.Segments, sequence, func(s *segment, n int) int { return s.Sequence - n })
-			if !found || len(r.Segments[i].Data) == 0 {
+			if !found || r.Segments[i].size() == 0 {
 				continue
 			}
 			w.remove(r.Segments[i])
@@ -293,19 +301,11 @@ func (w *window) dropMedia(from, to int, limit int64) {
 	}
 }
 
-// charge updates the account, which includes the spare capacity of the open segments.
-func (w *window) charge() {
-	size := baseMemory + w.bytes
-	for _, r := range w.renditions {
-		if s := r.last(); s != nil {
-			size += cap(s.Data) - len(s.Data)
-		}
-	}
-	w.account.Set(int64(size))
-}
+// charge updates the account, with the bytes of copies that are about to be made.
+func (w *window) charge(copies int) { w.account.Set(int64(baseMemory + w.bytes + copies)) }
 
 func (w *window) remove(s *segment) {
-	w.bytes -= len(s.Data)
+	w.bytes -= s.size()
 	delete(w.objects, s.Name)
 	for _, p := range s.Parts {
 		delete(w.objects, p.Name)
