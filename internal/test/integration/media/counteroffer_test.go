@@ -137,40 +137,40 @@ func TestCounterOfferIsOptIn(t *testing.T) {
 // TestServerOffer checks the optional server-offer mode of the early WHEP drafts.
 func TestServerOffer(t *testing.T) {
 	t.Parallel()
-	on := fixture.Start(t, func(c *gateway.Config) { c.WHEPServerOffer = true }, fixture.WithTokens(t))
-	if _, err := on.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
-		t.Fatal(err)
-	}
-	bearer := []string{"Authorization", "Bearer watch-key-1"}
-	for name, headers := range map[string][]string{"no type": bearer, "SDP": append(fixture.AsSDP, bearer...)} {
-		t.Run(name, func(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		on := fixture.Start(t, func(c *gateway.Config) { c.WHEPServerOffer = true }, fixture.WithTokens(t))
+		if _, err := on.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
+			t.Fatal(err)
+		}
+		bearer := []string{"Authorization", "Bearer watch-key-1"}
+		for name, headers := range map[string][]string{"no type": bearer, "SDP": append(fixture.AsSDP, bearer...)} {
 			resp := on.Do(t, "POST", "/whep/demo", headers, "")
 			session := on.WantServerOffer(t, resp, http.StatusCreated)
 			if got := resp.Header.Get("Content-Type"); got != "application/sdp" {
-				t.Errorf("Content-Type is %q", got)
+				t.Errorf("%s: Content-Type is %q", name, got)
 			}
 			v, answer := gatewaytest.Answer(t, resp.Body, nil, fixture.CodecNamed(t, "H264"))
 			// Players of that mode send neither If-Match nor a token.
 			if resp := on.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusNoContent {
-				t.Fatalf("the answer: got %d %s", resp.StatusCode, resp.Body)
+				t.Fatalf("%s: the answer: got %d %s", name, resp.StatusCode, resp.Body)
 			}
 			select {
 			case <-v.Up:
 			case <-time.After(fixture.WaitTimeout):
-				t.Error("not connected")
+				t.Errorf("%s: not connected", name)
 			}
-		})
-	}
-	if resp := on.Do(t, "POST", "/whep/demo", append([]string{"Content-Type", "text/plain"}, bearer...), ""); resp.StatusCode != http.StatusUnsupportedMediaType {
-		t.Errorf("another media type: got %d, want 415", resp.StatusCode)
-	}
-	off := fixture.Start(t)
-	if resp := off.Do(t, "POST", "/whep/demo", fixture.AsSDP, ""); resp.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("switched off: got %d, want 422", resp.StatusCode)
-	}
-	if resp := off.Do(t, "POST", "/whep/demo", nil, ""); resp.StatusCode != http.StatusUnsupportedMediaType {
-		t.Errorf("switched off, no type: got %d, want 415", resp.StatusCode)
-	}
+		}
+		if resp := on.Do(t, "POST", "/whep/demo", append([]string{"Content-Type", "text/plain"}, bearer...), ""); resp.StatusCode != http.StatusUnsupportedMediaType {
+			t.Errorf("another media type: got %d, want 415", resp.StatusCode)
+		}
+		off := fixture.Start(t)
+		if resp := off.Do(t, "POST", "/whep/demo", fixture.AsSDP, ""); resp.StatusCode != http.StatusUnprocessableEntity {
+			t.Errorf("switched off: got %d, want 422", resp.StatusCode)
+		}
+		if resp := off.Do(t, "POST", "/whep/demo", nil, ""); resp.StatusCode != http.StatusUnsupportedMediaType {
+			t.Errorf("switched off, no type: got %d, want 415", resp.StatusCode)
+		}
+	})
 }
 
 // TestEventsBeforeTheAnswer checks that the event links of a counter-offer work before

@@ -24,8 +24,7 @@ import (
 
 // TestOnePort checks that a single port serves media over UDP, TCP and TURN as well as
 // all HTTP traffic.
-func TestOnePort(t *testing.T) {
-	t.Parallel()
+func TestOnePort(t *testing.T) { //nolint:paralleltest // real sockets; see the package comment
 	t.Run("TLS", func(t *testing.T) { testOnePort(t, fixture.WithCertificate(t)) })
 	t.Run("no TLS", func(t *testing.T) { testOnePort(t, func(*gateway.Config) {}) })
 }

@@ -12,8 +12,7 @@ import (
 // TestMediaFromAdvertisedAddress advertises addresses that no interface lists and that
 // routing does not select as the source. Clients accept STUN responses and media only
 // from the advertised addresses.
-func TestMediaFromAdvertisedAddress(t *testing.T) {
-	t.Parallel()
+func TestMediaFromAdvertisedAddress(t *testing.T) { //nolint:paralleltest // real sockets; see the package comment
 	n := fixture.Start(t, func(c *gateway.Config) {
 		c.Media, c.TURN = "0.0.0.0:0", "0.0.0.0:0"
 		c.Advertise = []string{"127.0.0.2", "127.0.0.3"}

@@ -15,7 +15,7 @@ import (
 func TestViewersDecryptEveryPacketOnRealSockets(t *testing.T) {
 	t.Parallel()
 	r := newSRTPRun(t, fixture.Start(t))
-	r.jump, r.burst = 0, 2000 // skip no sequence numbers
+	r.jump, r.burst, r.pause = 0, 2000, 0 // skip no sequence numbers
 	testEveryPacket(t, r)
 }
 

@@ -25,6 +25,10 @@ type srtpRun struct {
 	jump    uint16 // sequence numbers skipped between rounds
 	burst   int    // packets per round
 	nacks   int    // packets of each kind to request again per round
+
+	// pause follows every eighth packet. Without it, the whole test would fit in a second of
+	// virtual time, which the watchdog of sim.Run mistakes for a hang on a slow machine.
+	pause time.Duration
 }
 
 // srtpProfiles lists every SRTP profile that a viewer may offer.
@@ -34,7 +38,10 @@ var srtpProfiles = map[string]dtls.SRTPProtectionProfile{
 
 func newSRTPRun(t *testing.T, n fixture.Node) *srtpRun {
 	t.Helper()
-	return &srtpRun{t: t, node: n, room: "sealed", viewers: map[string]*gatewaytest.SealedViewer{}, jump: 2500, burst: 120, nacks: 6}
+	return &srtpRun{
+		t: t, node: n, room: "sealed", viewers: map[string]*gatewaytest.SealedViewer{},
+		jump: 2500, burst: 120, nacks: 6, pause: 20 * time.Millisecond,
+	}
 }
 
 // join adds viewers for each profile, with and without RTX and in both DTLS roles.
@@ -70,6 +77,7 @@ func (r *srtpRun) write(packets int) (last int) {
 		if i%8 != 7 {
 			continue
 		}
+		time.Sleep(r.pause)
 		tick := time.NewTicker(time.Millisecond / 2)
 		for limit := time.Now().Add(20 * time.Millisecond); time.Now().Before(limit); {
 			if r.all(func(v *gatewaytest.SealedViewer) bool {

@@ -68,8 +68,7 @@ func TestTURNLinks(t *testing.T) {
 
 // TestMediaByTURN connects a publisher and viewers through TURN only, and checks that a
 // kick releases the allocation.
-func TestMediaByTURN(t *testing.T) {
-	t.Parallel()
+func TestMediaByTURN(t *testing.T) { //nolint:paralleltest // real sockets; see the package comment
 	n := fixture.Start(t)
 	if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
 		t.Fatal(err)
@@ -99,8 +98,7 @@ func TestMediaByTURN(t *testing.T) {
 
 // TestTURNOnTheMediaPort checks that media and TURN can share one port, over UDP and
 // TCP.
-func TestTURNOnTheMediaPort(t *testing.T) {
-	t.Parallel()
+func TestTURNOnTheMediaPort(t *testing.T) { //nolint:paralleltest // real sockets; see the package comment
 	testenv.Need(t, testenv.LoopbackRange)
 	n := fixture.Start(t, fixture.WithOneAddress, func(c *gateway.Config) { c.HTTP = "127.0.0.1:0" })
 	address := n.MediaAddr().String()
