@@ -22,11 +22,12 @@ const (
 	// idleSegment is the length of a segment that could start anywhere.
 	idleSegment = 6 * defaultPart
 	// targetMargin keeps segments below the target duration, though audio frames overhang.
-	targetMargin    = 30 * time.Millisecond
-	opusMargin      = 120 * time.Millisecond // the longest Opus packet
-	maxSegmentBytes = 32 << 20
-	// shortSegmentBytes replaces maxSegmentBytes while the room has to give way.
-	shortSegmentBytes = 4 << 20
+	targetMargin = 30 * time.Millisecond
+	opusMargin   = 120 * time.Millisecond // the longest Opus packet
+
+	// A segment is one block of memory, and large ones fragment the heap. It ends at a 64th of the
+	// process's memory, within these bounds.
+	minSegmentLimit, maxSegmentLimit = 8 << 20, 32 << 20
 
 	// A part waits for media that is overdue by up to flowingGrace, or by stalledGrace if
 	// the last part lacked it too.
@@ -238,7 +239,11 @@ func (m *muxer) partEnd(lead *videoOutput) (end time.Duration, last bool) {
 		last = !slices.ContainsFunc(m.video, func(v *videoOutput) bool { return len(v.gop) > 0 && v.idle < replayAfter })
 	}
 	for _, v := range m.video {
-		if n := v.sameFormat(); v.active && n < len(v.times) && v.times[n] < end-cutTolerance {
+		if !v.active {
+			continue
+		}
+		n := min(v.sameFormat(), v.framesToFill(m.window.segmentLimit-v.rendition.openSize()))
+		if n < len(v.times) && v.times[n] < end-cutTolerance {
 			end, last = min(end, max(v.times[n], m.at+shortestPart)), true
 		}
 	}

@@ -227,6 +227,24 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 	}
 }
 
+func TestSegmentIsBoundedInBytes(t *testing.T) {
+	t.Parallel()
+	const frameSize = 10 << 10 // a part of the usual length would have eight of them
+	b := newBench(t, minTarget, "", frames.H264)
+	b.window.segmentLimit = 3 * frameSize
+	b.feed(4*time.Second, frameSize, 50)
+	total := 0
+	for _, s := range b.video[0].rendition.Segments {
+		total += s.Frames
+		if s.size() > b.window.segmentLimit+frameSize {
+			t.Fatalf("got a segment of %d bytes, want at most one frame more than %d", s.size(), b.window.segmentLimit)
+		}
+	}
+	if total < 80 {
+		t.Errorf("got %d of 100 frames in segments, want all but the last", total)
+	}
+}
+
 func TestQueueIsBounded(t *testing.T) {
 	t.Parallel()
 	q, _ := newVideoQueue(frames.H264)

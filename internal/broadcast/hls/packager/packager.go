@@ -78,6 +78,9 @@ func Start(cfg Config) (*Packager, error) {
 	}
 	m.window.account = account
 	m.window.charge(0)
+	if cfg.Memory != nil {
+		m.window.segmentLimit = int(min(max(cfg.Memory.ProcessLimit()/64, minSegmentLimit), maxSegmentLimit))
+	}
 	resumed := cfg.Resume != nil
 	cfg.Resume = nil // it would keep the old segments in memory
 	pipe := &pipeline{

@@ -75,6 +75,14 @@ type part struct {
 	Independent bool
 }
 
+// openSize returns the bytes of the open segment, or 0 if there is none.
+func (r *rendition) openSize() int {
+	if s := r.last(); s != nil && !s.Closed {
+		return s.size()
+	}
+	return 0
+}
+
 // last returns the newest segment, or nil if there is none.
 func (r *rendition) last() *segment {
 	if len(r.Segments) == 0 {

@@ -165,6 +165,17 @@ func (q *videoQueue) sameFormat() int {
 	return len(q.frames)
 }
 
+// framesToFill returns how many frames reach a number of bytes, or else the number of all.
+func (q *videoQueue) framesToFill(bytes int) int {
+	for i, f := range q.frames {
+		bytes -= len(f.data)
+		if bytes <= 0 {
+			return i + 1
+		}
+	}
+	return len(q.frames)
+}
+
 // take removes at least one frame and returns the part from start to end.
 func (q *videoQueue) take(start, end time.Duration) fragment {
 	n, _ := slices.BinarySearch(q.times, end-cutTolerance)

@@ -64,12 +64,13 @@ func (o object) bytes() []byte {
 // window stores a generation's recent segments and its playlists. One goroutine writes it,
 // inside update; requests read it, and the ledger's goroutine may evict segments.
 type window struct {
-	generation string
-	key        []byte    // of the MAC in object names
-	epoch      time.Time // time 0 of the timeline
-	maxBytes   int
-	account    *memory.Account
-	waiters    chan struct{} // a semaphore
+	generation   string
+	key          []byte    // of the MAC in object names
+	epoch        time.Time // time 0 of the timeline
+	maxBytes     int
+	segmentLimit int // the bytes at which a segment ends, also without a keyframe
+	account      *memory.Account
+	waiters      chan struct{} // a semaphore
 
 	mu              sync.RWMutex // guards the fields below and the renditions
 	target          time.Duration
@@ -98,7 +99,7 @@ func newWindow(epoch time.Time) *window {
 	first := int(epoch.Add(timelineStart).Unix())
 	return &window{
 		holdBack:   minHoldBack,
-		generation: hex.EncodeToString(random[:8]), key: random[8:], epoch: epoch, maxBytes: maxWindowBytes,
+		generation: hex.EncodeToString(random[:8]), key: random[8:], epoch: epoch, maxBytes: maxWindowBytes, segmentLimit: maxSegmentLimit,
 		waiters: make(chan struct{}, maxWaiters), target: minTarget, sequence: first, discontinuities: first,
 		objects: make(map[string]object), changed: make(chan struct{}),
 	}
@@ -248,13 +249,7 @@ func (w *window) discontinuity() {
 
 // hasFullSegment reports whether an open segment has to end because of its size.
 func (w *window) hasFullSegment() bool {
-	size := 0
-	for _, r := range w.renditions {
-		if s := r.last(); s != nil && !s.Closed {
-			size = max(size, s.size())
-		}
-	}
-	return int64(size) >= min(maxSegmentBytes, max(w.account.Allowance(), shortSegmentBytes))
+	return slices.ContainsFunc(w.renditions, func(r *rendition) bool { return r.openSize() >= w.segmentLimit })
 }
 
 // evict removes the expired segments of all renditions. Beyond maxBytes or the allowance it also
