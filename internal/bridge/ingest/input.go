@@ -19,7 +19,7 @@ var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP
 
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
 // returns why the stream ended.
-func copyFrames(ctx context.Context, r meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
+func copyFrames(ctx context.Context, r *meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
 	if holder, ok := r.Reader.(bridge.Releaser); ok {
 		defer holder.Release()
 	}
@@ -29,6 +29,8 @@ func copyFrames(ctx context.Context, r meteredReader, protocol string, write fun
 	lead, paced := maxLead[protocol]
 	for began := time.Now(); ; {
 		f, err := r.Read()
+		size := len(f.Data)
+		r.hold(size)
 		if err == nil {
 			if err = sets.complete(&f); err != nil {
 				err = fmt.Errorf("%w: %w", bridge.ErrMalformed, err)
@@ -43,7 +45,7 @@ func copyFrames(ctx context.Context, r meteredReader, protocol string, write fun
 		case err != nil:
 			return session.CausePeerClosed
 		}
-		r.account.Add(int64(len(f.Data) + sets.size() - setsSize))
+		r.account.Add(int64(sets.size() - setsSize))
 		setsSize = sets.size()
 		now := time.Now()
 		times.place(&f, now)
@@ -52,6 +54,6 @@ func copyFrames(ctx context.Context, r meteredReader, protocol string, write fun
 			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
 		}
 		write(f)
-		r.account.Add(-int64(len(f.Data)))
+		r.hold(-size)
 	}
 }

@@ -53,6 +53,19 @@ func TestPacedFrameCounts(t *testing.T) {
 	})
 }
 
+func TestLargeFrameCountsWithItsCopies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, reader := newLedger(t), new(fileReader)
+		meter(reader, accountOf(l, "192.0.2.1"))
+		reader.report(smallFrames)
+		wantUsed(t, l, smallFrames)
+		reader.report(1000)
+		wantUsed(t, l, smallFrames+4000)
+		reader.report(-smallFrames - 1000)
+		wantUsed(t, l, 0)
+	})
+}
+
 func TestSmoothedFramesCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLedger(t)
