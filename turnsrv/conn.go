@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
@@ -131,13 +132,15 @@ type streamConn struct {
 	from      netip.AddrPort
 	idle      time.Duration // read timeout while there is no allocation
 	allocated func() bool
-	entry     *pending.Entry // nil unless the listener awaits an admission
-	in        []byte         // bytes read but not yet parsed
+	entry     *pending.Entry  // nil unless the listener awaits an admission
+	account   *memory.Account // for the queue
+	in        []byte          // bytes read but not yet parsed
 	buffer    [4096]byte
 	deadline  time.Time // the current read deadline
 
 	mu      sync.Mutex // guards the rest
 	pending []byte
+	spare   int  // capacity of the buffer that writeLoop holds
 	closing bool // no more writes are accepted
 	ended   bool
 	wake    chan struct{} // capacity 1
@@ -147,6 +150,10 @@ const (
 	// maxPending holds about a second of high-quality video. Messages that do not fit
 	// are dropped.
 	maxPending = 1 << 20
+	// minPending replaces maxPending while the client has to give way. No larger buffer is kept.
+	minPending = 128 << 10
+	// streamSize estimates the bytes of a connection's goroutines, read buffer and allocation.
+	streamSize = 32 << 10
 	// maxUnadmitted replaces maxPending until the first allocation.
 	maxUnadmitted = 16 << 10
 	// writeTimeout limits each write of the pending data.
@@ -157,7 +164,10 @@ const (
 )
 
 func newStreamConn(c net.Conn, idle time.Duration) *streamConn {
-	return &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, entry: pending.Of(c), wake: make(chan struct{}, 1)}
+	sc := &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, entry: pending.Of(c), wake: make(chan struct{}, 1)}
+	sc.account = sc.entry.OpenAccount()
+	sc.account.OnEnd(func() { _ = sc.closeRaw() }) // the reader gets an error and calls Close
+	return sc
 }
 
 var errFrame = errors.New("turnsrv: neither STUN nor channel data")
@@ -228,13 +238,18 @@ func (sc *streamConn) fill() error {
 func (sc *streamConn) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	if size := len(sc.pending) + len(b); sc.closing || size > maxPending || size > maxUnadmitted && sc.entry.IsPending() {
+	limit := min(maxPending, max(sc.account.Allowance(), minPending))
+	if size := int64(len(sc.pending) + len(b)); sc.closing || size > limit || size > maxUnadmitted && sc.entry.IsPending() {
 		return false
 	}
 	sc.pending = append(sc.pending, b...)
+	sc.charge()
 	sc.wakeWriter()
 	return true
 }
+
+// charge updates the account. sc.mu must be held.
+func (sc *streamConn) charge() { sc.account.SetRounded(streamSize + cap(sc.pending) + sc.spare) }
 
 // wakeWriter signals writeLoop. sc.mu must be held, and the connection must not be
 // closed.
@@ -251,6 +266,7 @@ func (sc *streamConn) writeLoop() {
 	for range sc.wake {
 		sc.mu.Lock()
 		out, sc.pending = sc.pending, out[:0]
+		sc.spare = cap(out)
 		closing := sc.closing
 		sc.mu.Unlock()
 		err := sc.SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -259,6 +275,13 @@ func (sc *streamConn) writeLoop() {
 		}
 		if err != nil || closing {
 			_ = sc.closeRaw() // the reader gets an error and closes wake
+		}
+		if cap(out) > minPending {
+			out = nil
+			sc.mu.Lock()
+			sc.spare = 0
+			sc.charge()
+			sc.mu.Unlock()
 		}
 	}
 }
@@ -297,6 +320,7 @@ func (sc *streamConn) Close() error {
 		close(sc.wake)
 	}
 	sc.mu.Unlock()
+	sc.account.Close()
 	return sc.closeRaw()
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
@@ -27,6 +28,8 @@ const (
 	tcpQueue    = 1 << 20
 	tcpKeyframe = 128 << 10
 	tcpMaxDelay = 400 * time.Millisecond
+	// tcpConnSize estimates the bytes of a connection's goroutines and read buffer.
+	tcpConnSize = 24 << 10
 	// flushTimeout is how long a closing connection may take to write its queue.
 	flushTimeout = time.Second
 	frameHeader  = 2 // size of the length prefix (RFC 4571 section 2)
@@ -35,11 +38,13 @@ const (
 // tcpConn is one ICE-TCP connection (RFC 6544), which carries framed datagrams. A
 // dedicated goroutine writes the send queue, so that a slow peer blocks no sender.
 type tcpConn struct {
-	conn net.Conn
-	wake chan struct{} // capacity 1
+	conn    net.Conn
+	wake    chan struct{} // capacity 1
+	account *memory.Account
 
-	mu     sync.Mutex // guards queue, since and ending
+	mu     sync.Mutex // guards queue, spare, since and ending
 	queue  []byte     // framed datagrams
+	spare  int        // capacity of the buffer that write holds
 	since  time.Time  // when the oldest of them was queued
 	ending bool       // no more datagrams are accepted
 	// dropped counts the datagrams that were not queued.
@@ -50,7 +55,8 @@ type tcpConn struct {
 func (c *tcpConn) WriteDatagram(b []byte) bool {
 	now := time.Now()
 	c.mu.Lock()
-	full := len(c.queue)+frameHeader+len(b) > tcpQueue || len(c.queue) > tcpKeyframe && now.Sub(c.since) > tcpMaxDelay
+	limit := min(tcpQueue, max(c.account.Allowance(), tcpKeyframe))
+	full := int64(len(c.queue)+frameHeader+len(b)) > limit || len(c.queue) > tcpKeyframe && now.Sub(c.since) > tcpMaxDelay
 	if c.ending || full || len(b) > MaxDatagram {
 		c.mu.Unlock()
 		c.dropped.Add(1)
@@ -61,12 +67,16 @@ func (c *tcpConn) WriteDatagram(b []byte) bool {
 		c.since = now
 	}
 	c.queue = append(binary.BigEndian.AppendUint16(c.queue, uint16(len(b))), b...)
+	c.charge()
 	c.mu.Unlock()
 	if first {
 		c.signal()
 	}
 	return true
 }
+
+// charge updates the account. c.mu is held.
+func (c *tcpConn) charge() { c.account.SetRounded(tcpConnSize + cap(c.queue) + c.spare) }
 
 func (c *tcpConn) signal() {
 	select {
@@ -105,6 +115,7 @@ func (c *tcpConn) write() {
 	for range c.wake {
 		c.mu.Lock()
 		out, c.queue = c.queue, out[:0]
+		c.spare = cap(out)
 		ending := c.ending
 		c.mu.Unlock()
 		if len(out) > 0 {
@@ -120,6 +131,10 @@ func (c *tcpConn) write() {
 		}
 		if cap(out) > tcpKeyframe { // do not keep a large buffer between keyframes
 			out = nil
+			c.mu.Lock()
+			c.spare = 0
+			c.charge()
+			c.mu.Unlock()
 		}
 	}
 }
@@ -254,7 +269,9 @@ func (t *TCPServer) Serve(c net.Conn) {
 	if !pending.Of(c).IsPending() {
 		c = t.unbound.Track(c, nil)
 	}
-	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1)}
+	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1), account: pending.Of(c).OpenAccount()}
+	defer conn.account.Close()
+	conn.account.OnEnd(conn.end)
 	if !peer.IsValid() || !t.add(conn) {
 		_ = c.Close() // nothing was sent yet
 		return
