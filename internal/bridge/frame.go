@@ -61,7 +61,7 @@ type KeyframeRequester interface {
 // Metered is implemented by a Reader whose peer can make it hold large incomplete frames.
 type Metered interface {
 	// Meter is called before the first Read. The Reader then reports each change in the bytes
-	// that it holds, from any goroutine. report may call Close.
+	// that it holds, from any goroutine. report waits while the node has no memory.
 	Meter(report func(change int))
 }
 

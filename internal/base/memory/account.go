@@ -110,6 +110,10 @@ func (a *Account) Ended() (ended bool) {
 	return ended
 }
 
+// IsFull reports whether the ledger is above its limit, which lasts until ended work has freed its
+// memory. It takes no lock.
+func (a *Account) IsFull() bool { return a != nil && a.ledger.load() > a.ledger.limit.Load() }
+
 // Check returns ErrShort if new work of the account's owner is to be refused.
 func (a *Account) Check() (err error) {
 	a.locked(func() { err = a.ledger.check(a.root) })

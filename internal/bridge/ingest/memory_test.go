@@ -66,6 +66,25 @@ func TestLargeFrameCountsWithItsCopies(t *testing.T) {
 	})
 }
 
+func TestLargeFramesPauseWhileTheLedgerIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, reader := newLedger(t), new(fileReader)
+		meter(reader, accountOf(l, "192.0.2.1"))
+		other := accountOf(l, "192.0.2.2")
+		other.OnEnd(func() { time.AfterFunc(100*time.Millisecond, other.Close) })
+		other.Set(100 << 20)
+		began := time.Now()
+		reader.report(smallFrames)
+		if got := time.Since(began); got != 0 {
+			t.Errorf("small frames: got a pause of %v, want none", got)
+		}
+		reader.report(1)
+		if got := time.Since(began); got < 100*time.Millisecond || got > 100*time.Millisecond+pauseStep {
+			t.Errorf("a large frame: got a pause of %v, want the 100 ms until memory is freed", got)
+		}
+	})
+}
+
 func TestSmoothedFramesCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLedger(t)

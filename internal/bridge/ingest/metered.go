@@ -1,7 +1,9 @@
 package ingest
 
 import (
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -16,16 +18,21 @@ const connectionSize = 32 << 10
 // with its copies.
 const smallFrames, frameCopies = 512 << 10, 3
 
+// A reader with large frames checks every pauseStep whether it may continue, for up to maxPause.
+const pauseStep, maxPause = 5 * time.Millisecond, time.Second
+
 // meteredReader is a reader with the account for its incomplete and waiting frames.
 type meteredReader struct {
 	bridge.Reader
 	account *memory.Account
 	held    atomic.Int64 // bytes, without copies
+	closed  chan struct{}
+	closing sync.Once
 }
 
 // meter returns a reader that charges a part of the account.
 func meter(r bridge.Reader, owner *memory.Account) *meteredReader {
-	m := &meteredReader{Reader: r, account: owner.Part(memory.Frames)}
+	m := &meteredReader{Reader: r, account: owner.Part(memory.Frames), closed: make(chan struct{})}
 	if metered, ok := r.(bridge.Metered); ok {
 		metered.Meter(m.hold)
 	}
@@ -36,6 +43,27 @@ func meter(r bridge.Reader, owner *memory.Account) *meteredReader {
 func (m *meteredReader) hold(change int) {
 	held := m.held.Add(int64(change))
 	m.account.Add(withCopies(held) - withCopies(held-int64(change)))
+	if change > 0 && held > smallFrames {
+		m.pauseWhileFull()
+	}
+}
+
+// pauseWhileFull gives the ledger time to act. Many fast readers could otherwise fill the process
+// between two of its steps.
+func (m *meteredReader) pauseWhileFull() {
+	for paused := time.Duration(0); paused < maxPause && m.account.IsFull(); paused += pauseStep {
+		select {
+		case <-m.closed:
+			return
+		case <-time.After(pauseStep):
+		}
+	}
+}
+
+// Close implements bridge.Reader. A pause lasts until the connection is closed, so that nothing more is read.
+func (m *meteredReader) Close() error {
+	defer m.closing.Do(func() { close(m.closed) })
+	return m.Reader.Close()
 }
 
 func withCopies(held int64) int64 { return held + frameCopies*max(0, held-smallFrames) }

@@ -171,8 +171,8 @@ func TestSplitPasswordIsRefused(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
 		n := startNode(t)
 		for _, c := range []struct{ path, url string }{
-			{source, "rtsp://john.doe:4711/rest@127.0.0.1/stream"},
-			{source, "rtsp://john.doe:4711?rest@camera/stream"},
+			{source, "rtsp://cam.user:4711/rest@127.0.0.1/stream"},
+			{source, "rtsp://cam.user:4711?rest@camera/stream"},
 			{source, "rtsp://john:first@4711.x/rest@127.0.0.1:8554"},
 			{source, "rtsp://john@example.test:4711/rest==@127.0.0.1/stream"},
 			{source, "http://john:4711/rest@127.0.0.1/whep"},
