@@ -67,6 +67,7 @@ func startNode(t *testing.T, o nodeOptions) *node {
 	flags := []string{
 		"--memory-limit", fmt.Sprint(int(memoryLimit>>20), "MiB"), "--data", file("data"), "--auth-key-file", file("secret"),
 		"--dial-allow", "127.0.0.1", "--ffmpeg", cmp.Or(o.ffmpeg, "off"), "--record-min-free", "64MiB", "--log-level", "warn",
+		"--transcode-slots", "4", // by default, they depend on the CPU that the machine has left
 	}
 	for _, setting := range listenerSettings() {
 		// A listener that is new may need a certificate.

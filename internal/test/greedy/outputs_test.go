@@ -34,37 +34,51 @@ var (
 	recording    = output{name: "recording", settings: `,"record":"auto"`, attach: awaitRecording, outlivesPublisher: true}
 	destinations = output{name: "destinations", attach: addDestinations, outlivesPublisher: true}
 	rtspPlayers  = output{name: "RTSP players", attach: playRTSP}
-	rungs        = output{name: "rungs", settings: `,"transcode":"auto"`, attach: watchRungs, needsFFmpeg: true}
-	mix          = output{name: "mix", settings: `,"mix":{"height":180}`, attach: watchMix, needsFFmpeg: true, outlivesPublisher: true}
+	rungs        = output{name: "rungs", attach: watchRungs, needsFFmpeg: true}
+	mix          = output{name: "mix", attach: watchMix, needsFFmpeg: true, outlivesPublisher: true}
 )
 
 // awaitMetric waits until a metric is above 0.
 func (c *caller) awaitMetric(name string, labels ...string) {
 	c.t.Helper()
-	testwait.Eventually(c.t, fmt.Sprint(name, labels), func() bool {
-		time.Sleep(50 * time.Millisecond) // a scrape is expensive
-		return c.node.metrics(c.t).sum(name, labels...) > 0
-	})
+	for deadline := time.Now().Add(testwait.HangGuard); ; time.Sleep(50 * time.Millisecond) {
+		m := c.node.metrics(c.t)
+		if m.sum(name, labels...) > 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			m.log(c.t, name)
+			c.t.Fatalf("got 0 for %s %s, want more", name, labels)
+		}
+	}
 }
 
 func awaitRecording(c *caller) { c.awaitMetric("sluice_recordings", `state="recording"`) }
 
-// watch opens a viewer of a publication in each room, and waits until a metric shows its effect.
-func (c *caller) watch(publication, metric string) {
+// startJobs changes the settings of each room, and opens a viewer of a publication there. The first
+// room's job must run before the others ask, because the node may refuse them all.
+func (c *caller) startJobs(settings, publication, metric string) {
 	c.t.Helper()
-	c.open(len(c.rooms), func(ctx context.Context, i int) error {
+	start := func(ctx context.Context, i int) error {
+		if err := c.owner.do(ctx, "PATCH", "/v1/rooms/"+c.rooms[i], settings).err(); err != nil {
+			return err
+		}
 		return c.viewByWHEP(ctx, c.owner, c.rooms[i]+"/"+publication, "udp")
-	})
-	// Whether a job starts depends on the CPU that the machine has left.
-	testwait.Eventually(c.t, metric, func() bool {
-		time.Sleep(50 * time.Millisecond)
-		m := c.node.metrics(c.t)
-		return m.sum(metric, `state="running"`)+m.sum(metric, `state="unavailable"`) > 0
+	}
+	c.node.admit(c.t, "the first viewer of a job", func(ctx context.Context) error { return start(ctx, 0) })
+	c.awaitMetric(metric, `state="running"`)
+	inParallel(len(c.rooms)-1, func(i int) {
+		ctx, cancel := context.WithTimeout(c.ctx, testwait.HangGuard)
+		defer cancel()
+		_ = start(ctx, i+1) // refusals are expected
 	})
 }
 
-func watchRungs(c *caller) { c.watch("main", "sluice_transcode_publications") }
-func watchMix(c *caller)   { c.watch("mix", "sluice_mixes") }
+func watchRungs(c *caller) {
+	c.startJobs(`{"transcode":"auto"}`, "main", "sluice_transcode_publications")
+}
+
+func watchMix(c *caller) { c.startJobs(`{"mix":{"height":180}}`, "mix", "sluice_mixes") }
 
 func playRTSP(c *caller) {
 	c.open(32, func(ctx context.Context, i int) error {
