@@ -193,7 +193,7 @@ func (s *Server) accept(l net.Listener) {
 		sc := newStreamConn(c, s.cfg.Limits.Idle)
 		if !s.admitConn(sc.from.Addr().Unmap()) {
 			s.count.refused[RefusedConnection].Add(1)
-			_ = sc.closeRaw() // over the connection limit
+			_ = sc.Close() // over the connection limit
 			continue
 		}
 		s.running.Go(sc.writeLoop)
