@@ -173,10 +173,10 @@ func TestSplitPasswordIsRefused(t *testing.T) {
 		for _, c := range []struct{ path, url string }{
 			{source, "rtsp://cam.user:4711/rest@127.0.0.1/stream"},
 			{source, "rtsp://cam.user:4711?rest@camera/stream"},
-			{source, "rtsp://john:first@4711.x/rest@127.0.0.1:8554"},
-			{source, "rtsp://john@example.test:4711/rest==@127.0.0.1/stream"},
-			{source, "http://john:4711/rest@127.0.0.1/whep"},
-			{destination, "rtmp://john:4711/rest@127.0.0.1/live"},
+			{source, "rtsp://viewer:first@4711.x/rest@127.0.0.1:8554"},
+			{source, "rtsp://viewer@example.test:4711/rest==@127.0.0.1/stream"},
+			{source, "http://viewer:4711/rest@127.0.0.1/whep"},
+			{destination, "rtmp://viewer:4711/rest@127.0.0.1/live"},
 		} {
 			a := n.DoJSON(t, "PUT", c.path, "", `{"url":"`+c.url+`"}`)
 			if fixture.ProblemName(t, a) != "invalid-url" || strings.Contains(a.Body, ":4711") {
@@ -184,10 +184,10 @@ func TestSplitPasswordIsRefused(t *testing.T) {
 			}
 		}
 		for _, c := range []struct{ path, url string }{
-			{source, "rtsp://camera.test:8554/user=john&password=p@ss"},
-			{source, "rtsp://camera.test/john/p@ss"},
-			{source, "rtsp://127.0.0.1:8554/john/p@ss"},
-			{destination, "rtmp://john:secret@platform.test:1935/live/stream@4711"},
+			{source, "rtsp://camera.test:8554/user=viewer&password=p@ss"},
+			{source, "rtsp://camera.test/viewer/p@ss"},
+			{source, "rtsp://127.0.0.1:8554/viewer/p@ss"},
+			{destination, "rtmp://viewer:secret@platform.test:1935/live/stream@4711"},
 		} {
 			if a := n.DoJSON(t, "PUT", c.path, "", `{"url":"`+c.url+`"}`); fixture.ProblemName(t, a) != "" {
 				t.Errorf("%s: got %d %s, want success", c.url, a.StatusCode, a.Body)
