@@ -28,7 +28,7 @@ const (
 )
 
 // Pull plays a stream of a WHEP server, with the secret as the bearer token. ctx bounds only
-// the setup. The Reader is also a bridge.KeyframeRequester and bridge.Metered.
+// the setup. The Reader is also a bridge.KeyframeRequester, bridge.Metered and bridge.Releaser.
 func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Reader, error) {
 	media, mediaErr := newMediaEngine(pulledCodecs())
 	reports, reportErr := report.NewReceiverInterceptor(report.WithReceiverLoggerFactory(silentLogs()))
@@ -194,6 +194,9 @@ func (r *reader) handle(a arrival) {
 
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) { r.report = report }
+
+// Release implements bridge.Releaser.
+func (r *reader) Release() { r.audio.assembler, r.video.assembler = nil, nil }
 
 // RequestKeyframe implements bridge.KeyframeRequester.
 func (r *reader) RequestKeyframe() { r.wantsKeyframe.Store(true) }

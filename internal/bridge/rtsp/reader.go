@@ -75,6 +75,9 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) { r.report = report }
 
+// Release implements bridge.Releaser.
+func (r *reader) Release() { r.tracks, r.ready = nil, nil }
+
 // readPacket processes one packet and reports whether it carried media.
 func (r *reader) readPacket() (isMedia bool, err error) {
 	in, err := r.nextPacket()

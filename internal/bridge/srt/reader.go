@@ -50,3 +50,6 @@ func (r *reader) Close() error {
 	r.from.close()
 	return nil
 }
+
+// Release implements bridge.Releaser.
+func (r *reader) Release() { r.demuxer = demuxer{} }
