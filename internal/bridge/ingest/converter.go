@@ -32,6 +32,8 @@ const (
 
 	converterQueue = 1024     // frames; more than an RTSP source may lead by
 	maxAudioFrame  = 16 << 10 // bytes
+	// converterDelay is more audio than ffmpeg holds back until it gets the next frame.
+	converterDelay = 200 * time.Millisecond
 	// How long ffmpeg may produce nothing, at first and later.
 	converterStartup, converterStall = 20 * time.Second, 5 * time.Second
 	minBackoff, maxBackoff           = time.Second, 30 * time.Second
@@ -52,6 +54,9 @@ type converter struct {
 	in      chan bridge.Frame
 	account *memory.Account // for the frames in the queue, and the process
 	failing atomic.Bool
+
+	// The times of the last frame that was queued, and of the last packet. Both are 0 before the first frame.
+	queued, emitted atomic.Int64
 }
 
 // write queues a frame, or drops it if ffmpeg is not reading.
@@ -59,9 +64,16 @@ func (c *converter) write(f bridge.Frame) {
 	select {
 	case c.in <- f:
 		c.account.Add(int64(cap(f.Data)))
+		c.emitted.CompareAndSwap(0, int64(f.PTS))
+		c.queued.Store(int64(f.PTS))
 	default:
 		c.dropped()
 	}
+}
+
+// isBehind reports whether audio is waiting that ffmpeg can convert without further input.
+func (c *converter) isBehind() bool {
+	return time.Duration(c.queued.Load()-c.emitted.Load()) > converterDelay && !c.failing.Load()
 }
 
 // dequeued refunds a frame that has left the queue.
@@ -120,6 +132,7 @@ func (c *converter) convert(ctx context.Context, first bridge.Frame) error {
 			watchdog.Reset(converterStall)
 			c.failing.Store(false)
 			c.emit(pts, packet)
+			c.emitted.Store(int64(pts))
 		}
 	})
 	<-ctx.Done()

@@ -2,12 +2,18 @@ package ingest
 
 import (
 	"encoding/binary"
+	"log/slog"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 // A burst arrives before ffmpeg reads anything.
@@ -41,5 +47,31 @@ func TestConverterKeepsABurstOrReportsItsLoss(t *testing.T) {
 	}
 	if got := missingAfter(0); got != 0 {
 		t.Errorf("after the loss: got %d lost packets, want none", got)
+	}
+}
+
+// A stream that ends right after a burst waits for this condition; see publisher.finish.
+func TestConverterIsBehindUntilABurstIsConverted(t *testing.T) {
+	const burst, frameDuration = 4 * time.Second, 1024 * time.Second / 48000
+	log := slog.New(slog.DiscardHandler)
+	var packets atomic.Int64
+	c := &converter{
+		tool: ffmpeg.New(recordingtest.Program(t), log), bitrate: 128_000, log: log, in: make(chan bridge.Frame, converterQueue),
+		emit: func(time.Duration, []byte) { packets.Add(1) },
+	}
+	format := &bridge.Format{Codec: bridge.AAC, Rate: 48000, Channels: 2, Config: []byte{0x11, 0x90}}
+	silence := []byte{0x21, 0x10, 0x04, 0x60, 0x8c, 0x1c}
+	for at := time.Duration(0); at < burst; at += frameDuration {
+		c.write(bridge.Frame{Format: format, PTS: origin + at, DTS: origin + at, Data: silence})
+		if got, want := c.isBehind(), at > converterDelay; got != want {
+			t.Fatalf("with %v of audio queued: got behind = %t, want %t", at, got, want)
+		}
+	}
+	var running sync.WaitGroup
+	running.Go(func() { c.run(t.Context()) })
+	t.Cleanup(running.Wait)
+	testwait.Eventually(t, "the converter has caught up", func() bool { return !c.isBehind() })
+	if got, want := time.Duration(packets.Load())*opusDuration, burst-converterDelay-frameDuration; got < want {
+		t.Errorf("got %v of audio, want at least %v", got, want)
 	}
 }

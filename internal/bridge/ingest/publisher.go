@@ -22,6 +22,8 @@ const (
 	videoWait = 300 * time.Millisecond
 	// keyframeWait is how long a handover waits for a keyframe.
 	keyframeWait = 12 * time.Second
+	// maxDrain is how long a stream that has ended waits for its converter.
+	maxDrain = 2 * time.Second
 	// maxLag is how much longer a wait may take in real time than by the stream's timestamps.
 	maxLag = time.Second
 )
@@ -181,6 +183,23 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 	return p.media.writeVideo(f)
 }
 
+// finish closes the session after its last frame. If the peer has ended the stream, the converter
+// first catches up, because a stream that came as a burst would lose the rest of its audio.
+func (p *publisher) finish(cause session.Cause) {
+	defer p.session.Close(cause)
+	c := p.media.converter.Load()
+	if c == nil || cause != session.CausePeerClosed {
+		return
+	}
+	for waited := time.Duration(0); waited < maxDrain && c.isBehind(); waited += opusDuration {
+		select {
+		case <-p.ended():
+			return
+		case <-time.After(opusDuration):
+		}
+	}
+}
+
 // ended implements sink.
 func (p *publisher) ended() <-chan struct{} { return p.session.Done() }
 
@@ -189,7 +208,7 @@ func (*publisher) asked() <-chan url.Values { return nil }
 
 // close implements sink.
 func (p *publisher) close(c session.Cause) session.Cause {
-	p.session.Close(c)
+	p.finish(c)
 	<-p.session.Done()
 	p.media.close()
 	p.media.names.remove(p.media.name(), p)

@@ -50,7 +50,7 @@ func (s *Service) receive(w http.ResponseWriter, r *http.Request) {
 	defer s.locked(func() { delete(s.received, p.id) })
 	notify(notice{})
 	var reading sync.WaitGroup
-	reading.Go(func() { p.session.Close(readFrames(ctx, messages, p)) })
+	reading.Go(func() { p.finish(readFrames(ctx, messages, p)) })
 	for {
 		select {
 		case query := <-moves:

@@ -124,7 +124,7 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	var copying sync.WaitGroup
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
-		p.session.Close(copyFrames(ctx, metered, labels.Protocol, func(f bridge.Frame) { p.write(ctx, f) }, log))
+		p.finish(copyFrames(ctx, metered, labels.Protocol, func(f bridge.Frame) { p.write(ctx, f) }, log))
 	})
 	select {
 	case <-p.ended():
