@@ -14,7 +14,7 @@ const idleAfter = 10 * time.Second
 
 // consumer is a viewer's session or a destination, until it ends. Link.mu guards its fields.
 type consumer struct {
-	holder fairshare.Holder
+	caller caller
 	end    func()          // is called without Link.mu
 	flow   func() sfu.Flow // nil for a session, which Config.Flows reports
 	key    any             // of a session's reservation
@@ -29,7 +29,7 @@ type consumer struct {
 
 func newConsumer(holder fairshare.Holder, end func()) *consumer {
 	now := time.Now()
-	return &consumer{holder: holder, end: end, since: now, sentAt: now}
+	return &consumer{caller: callerOf(holder), end: end, since: now, sentAt: now}
 }
 
 // update records the consumer's flow, and returns the rate that it counts as.

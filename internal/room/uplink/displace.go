@@ -38,7 +38,7 @@ func (l *Link) yielding(newcomer *reservation) (unused []*reservation, shares fa
 
 // canMakeRoom reports whether enough would give way for a newcomer and all earlier promises.
 func (l *Link) canMakeRoom(newcomer *reservation) bool {
-	d := demand{holder: newcomer.holder, rate: newcomer.rate, live: newcomer.live}
+	d := demand{caller: callerOf(newcomer.holder), rate: newcomer.rate, live: newcomer.live}
 	if h := l.hopeless; h != nil && newcomer.rate >= h.rate && h.shares.Of(newcomer.holder) >= h.share {
 		if _, left := l.choose(d, h.missing+newcomer.rate-h.rate); left > 0 {
 			return false
@@ -81,7 +81,7 @@ func (l *Link) makeRoom(newcomer *reservation) (ends []func()) {
 	for ; missing > 0 && needed < len(others); needed++ {
 		missing -= others[needed].rate
 	}
-	consumers, left := l.choose(demand{holder: newcomer.holder, live: newcomer.live}, missing)
+	consumers, left := l.choose(demand{caller: callerOf(newcomer.holder), live: newcomer.live}, missing)
 	if left > 0 {
 		l.setState(newcomer, displaced)
 		return nil

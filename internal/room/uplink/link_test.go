@@ -70,7 +70,11 @@ type viewer struct {
 }
 
 // offer returns nil if the viewer is refused.
-func (n *fakeNode) offer(host byte) *viewer {
+func (n *fakeNode) offer(host byte) *viewer { return n.offerAs(host, "") }
+
+// offerAs is offer with a credential, which is also the viewer's identity.
+func (n *fakeNode) offerAs(host byte, credential string) *viewer {
+	holder := fairshare.Holder{Subnet: netip.AddrFrom4([4]byte{192, 0, 2, host}), Credential: credential, Identity: credential}
 	v := &viewer{node: n}
 	v.event = session.Event{
 		Type: session.Joined, Session: fmt.Sprintf("%p", v), Labels: session.Labels{Value: v},
@@ -82,7 +86,7 @@ func (n *fakeNode) offer(host byte) *viewer {
 		},
 	}
 	var err error
-	if v.done, err = n.Reserve(v.event.Labels, fairshare.Holder{Subnet: netip.AddrFrom4([4]byte{192, 0, 2, host})}, sfu.Flow{Rate: mbit, Sending: true}); err != nil {
+	if v.done, err = n.Reserve(v.event.Labels, holder, sfu.Flow{Rate: mbit, Sending: true}); err != nil {
 		return nil
 	}
 	return v

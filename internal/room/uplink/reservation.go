@@ -130,7 +130,7 @@ func (l *Link) demandOf(labels session.Labels, rate int64) demand {
 	if rate > 0 && !l.fits(rate) { // otherwise the search is not needed
 		for _, c := range l.viewers {
 			if c.key == labels.Value {
-				return demand{holder: c.holder, rate: rate, live: c.sending}
+				return demand{caller: c.caller, rate: rate, live: c.sending}
 			}
 		}
 	}

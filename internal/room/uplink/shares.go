@@ -3,6 +3,7 @@ package uplink
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 // another. The methods in this file require Link.mu, except for shed.
 
 const (
-	// shareMargin is the part of the limit by which a caller's rates must exceed another's, summed
-	// over its address, credential and identity. A household does not lose a viewer to a neighbour.
+	// shareMargin is the part of the limit by which a caller's rates must exceed another's, so that
+	// a household does not lose a viewer to a neighbour.
 	shareMargin = 0.25
 	// The link is overloaded if it has to send overloadShare times its limit for overloadReadings
 	// readings in a row. Below that it has headroom, and until then viewers can adapt.
@@ -22,19 +23,19 @@ const (
 	overloadReadings = 4
 )
 
-// weight returns a rate in kbit/s, so that sums fit an int.
-func weight(rate int64) int { return int(rate / 1000) }
-
-// shareOf returns the share of a caller that takes only this rate, and has nothing in common with others.
-func shareOf(rate int64) int {
-	var s fairshare.Shares
-	s.AddWeight(fairshare.Holder{}, weight(rate))
-	return s.Of(fairshare.Holder{})
+// caller is who a flowing rate counts for. Unlike for places, address and credential must both
+// match: an audience shares a token, a password or no credential at all, and its viewers must not
+// end for one newcomer.
+type caller struct {
+	subnet     netip.Addr
+	credential string
 }
+
+func callerOf(h fairshare.Holder) caller { return caller{h.Subnet, h.Credential} }
 
 // ranking holds the callers' shares of the link.
 type ranking struct {
-	shares fairshare.Shares // of consumers and reservations
+	shares map[caller]int64 // the rates of consumers and reservations
 	// The consumers with a rate. Those of the largest caller come first, and of them the newest.
 	idle, others []*consumer
 }
@@ -43,22 +44,20 @@ func (l *Link) rank() *ranking {
 	if l.ranking != nil {
 		return l.ranking
 	}
-	k, now := &ranking{}, time.Now()
+	k, now := &ranking{shares: map[caller]int64{}}, time.Now()
 	for _, r := range l.reservations {
 		if r.hold == 0 && r.state != displaced {
-			k.shares.AddWeight(r.holder, weight(r.rate))
+			k.shares[callerOf(r.holder)] += r.rate
 		}
 	}
 	all := slices.AppendSeq(slices.Collect(maps.Values(l.viewers)), maps.Keys(l.destinations))
 	all = slices.DeleteFunc(all, func(c *consumer) bool { return c.rate == 0 })
 	for _, c := range all {
-		k.shares.AddWeight(c.holder, weight(c.rate))
+		k.shares[c.caller] += c.rate
 	}
-	shares := make(map[*consumer]int, len(all))
-	for _, c := range all {
-		shares[c] = k.shares.Of(c.holder)
-	}
-	slices.SortFunc(all, func(a, b *consumer) int { return cmp.Or(shares[b]-shares[a], b.since.Compare(a.since)) })
+	slices.SortFunc(all, func(a, b *consumer) int {
+		return cmp.Or(cmp.Compare(k.shares[b.caller], k.shares[a.caller]), b.since.Compare(a.since))
+	})
 	for _, c := range all {
 		if c.isIdle(now) {
 			k.idle = append(k.idle, c)
@@ -72,7 +71,7 @@ func (l *Link) rank() *ranking {
 
 // demand describes for whom consumers would give way.
 type demand struct {
-	holder fairshare.Holder
+	caller caller
 	rate   int64 // that it wants and that the ranking does not include yet
 	live   bool  // that rate would be sent
 	// onlyIdle is set if there is no caller to compare with, as for a relay.
@@ -108,23 +107,21 @@ func (l *Link) choose(d demand, missing int64) (chosen []*consumer, left int64) 
 // chooseLarger adds to chosen the candidates whose callers exceed the demand's by the margin. The
 // demand counts as granted, so that two callers do not take turns in displacing each other.
 func (l *Link) chooseLarger(candidates []*consumer, d demand, chosen []*consumer, missing int64) (_ []*consumer, left int64) {
-	var change fairshare.Shares
-	change.AddWeight(d.holder, weight(d.rate))
+	change := map[caller]int64{d.caller: d.rate}
 	for _, c := range chosen {
-		change.AddWeight(c.holder, -weight(c.rate))
+		change[c.caller] -= c.rate
 	}
-	before, margin := &l.rank().shares, max(1, shareOf(int64(shareMargin*float64(l.limit)/3)))
-	after := func(h fairshare.Holder) int { return before.Of(h) + change.Of(h) }
-	mostGained := max(0, change.Of(d.holder))
+	before := l.rank().shares
+	after := func(c caller) int64 { return before[c] + change[c] }
+	least := after(d.caller) + max(1, int64(shareMargin*float64(l.limit)))
 	for _, c := range candidates {
-		least := after(d.holder) + margin
-		if missing <= 0 || before.Of(c.holder)+mostGained < least {
+		if missing <= 0 || before[c.caller] < least {
 			break
 		}
-		isKept := !d.urgent && c.flow != nil && c.sending && after(c.holder) <= shareOf(c.rate)
-		if after(c.holder) >= least && !isKept {
+		isKept := !d.urgent && c.flow != nil && c.sending && after(c.caller) <= c.rate
+		if after(c.caller) >= least && !isKept {
 			chosen, missing = append(chosen, c), missing-c.rate
-			change.AddWeight(c.holder, -weight(c.rate))
+			change[c.caller] -= c.rate
 		}
 	}
 	return chosen, missing
@@ -154,7 +151,7 @@ func (l *Link) shed(trusted bool) {
 	if trusted && l.overloaded >= overloadReadings {
 		sending := slices.DeleteFunc(slices.Clone(l.rank().others), func(c *consumer) bool { return !c.sending })
 		if len(sending) > 0 {
-			chosen, _ = l.chooseLarger(sending, demand{holder: sending[len(sending)-1].holder, urgent: true}, nil, l.sending-l.limit)
+			chosen, _ = l.chooseLarger(sending, demand{caller: sending[len(sending)-1].caller, urgent: true}, nil, l.sending-l.limit)
 		}
 	}
 	ends := l.displace(chosen)

@@ -97,3 +97,30 @@ func TestRaisedRateGivesWay(t *testing.T) {
 		wantClosed(t, "the others", others, 0)
 	})
 }
+
+func TestAudienceIsNotOneCaller(t *testing.T) {
+	for _, credential := range []string{"", "one token for all"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := startNode(t, 20*mbit)
+			start := func(host byte, credential string) *viewer {
+				v := n.offerAs(host, credential).answer()
+				v.connected = true
+				v.setFlow(mbit, true)
+				time.Sleep(maxSumAge)
+				return v
+			}
+			guest := start(100, "guest")
+			var audience []*viewer
+			for host := range byte(19) {
+				audience = append(audience, start(host, credential))
+			}
+			if n.offerAs(101, "newcomer") != nil {
+				t.Error("got a newcomer admitted in place of the audience")
+			}
+			guest.setFlow(8*mbit, true)
+			time.Sleep(2 * overloadReadings * sampleInterval)
+			wantClosed(t, "the guest that raised its rate", []*viewer{guest}, 1)
+			wantClosed(t, "the audience", audience, 0)
+		})
+	}
+}
