@@ -22,6 +22,10 @@ const (
 	// connectionSize estimates the bytes of a connection's goroutines, its buffers and its TLS state.
 	connectionSize = 32 << 10
 	maxSize        = MaxConnections * connectionSize
+	// On a small node they take at most a 16th of the memory, but at least minSize.
+	minSize = maxSize / 4
+	// credential makes all connections one caller in the ledger, however many addresses they have.
+	credential = "\x00\x00pending"
 	// inputWeight is how often a received byte counts: in a buffer, and parsed or answered.
 	inputWeight = 2
 
@@ -116,7 +120,7 @@ func (s *Set) link(e *Entry, from netip.Addr) {
 		s.subnets[e.subnet] = list.New()
 	}
 	e.element = s.subnets[e.subnet].PushBack(e)
-	e.account = s.ledger.Open(memory.Owner{Holder: fairshare.Holder{Subnet: e.subnet}}, memory.Connections)
+	e.account = s.ledger.Open(memory.Owner{Holder: fairshare.Holder{Subnet: e.subnet, Credential: credential}}, memory.Connections)
 	e.account.Set(int64(e.size()))
 	e.account.OnEnd(func() { e.end(errMemory) })
 	s.size += e.size()
@@ -147,7 +151,7 @@ func (s *Set) remove(e *Entry) bool {
 func (s *Set) makeRoom() {
 	var dropped []*Entry
 	s.mu.Lock()
-	for s.size > maxSize {
+	for limit := s.limit(); s.size > limit; {
 		e := s.oldestOfLargest()
 		s.remove(e)
 		dropped = append(dropped, e)
@@ -156,6 +160,14 @@ func (s *Set) makeRoom() {
 	for _, e := range dropped {
 		e.notify(errCrowded)
 	}
+}
+
+// limit returns how many bytes the connections may take. It requires s.mu.
+func (s *Set) limit() int {
+	if s.ledger == nil {
+		return maxSize
+	}
+	return int(min(max(s.ledger.ProcessLimit()/16, minSize), maxSize))
 }
 
 // oldestOfLargest compares subnets by connections, not by bytes: otherwise a flood of silent

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 // client records why its connection was dropped.
@@ -106,18 +107,42 @@ func TestLedgerCountsAndEndsConnections(t *testing.T) {
 		if got := ledger.Usage(0).Bytes["connections"]; got != connectionSize+inputWeight*100 {
 			t.Errorf("got %d bytes charged, want the connection and its input", got)
 		}
+		rooms := []*memory.Account{ledger.OpenRoom("a", memory.HLS), ledger.OpenRoom("b", memory.HLS)}
 		for range MaxConnections - 2 {
 			connect(&s, ipv6(2, 0))
 		}
+		for _, room := range rooms { // each is smaller than the connections
+			room.Set(minSize - 1<<20)
+		}
 		time.Sleep(time.Second)
-		if u := ledger.Usage(0); u.Ratio > 1 || s.Crowded() == 0 {
-			t.Errorf("got %.2f times the limit with %d connections dropped, want at most 1", u.Ratio, s.Crowded())
+		if u := ledger.Usage(0); u.Ratio > 1 || u.Ended == 0 {
+			t.Errorf("got %.2f times the limit with %d connections ended, want at most 1", u.Ratio, u.Ended)
+		}
+		for _, room := range rooms {
+			room.Close()
 		}
 		other.want(t, "another subnet", nil)
 		other.Admit()
 		time.Sleep(maxAge)
 		if got := ledger.Usage(0).Heap; got != 0 {
 			t.Errorf("got %d bytes at the end, want 0", got)
+		}
+	})
+}
+
+func TestManySubnetsDoNotCostACallerItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 256<<20)
+		cameras := ledger.OpenRoom("cameras", memory.Packets)
+		cameras.Set(64 << 20)
+		var s Set
+		s.Charge(ledger)
+		for i := range MaxConnections {
+			defer connect(&s, netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})).Remove()
+		}
+		time.Sleep(time.Second)
+		if err := cameras.Check(); err != nil || cameras.Allowance() < cameras.Size() {
+			t.Errorf("got %v and an allowance of %d bytes, want no limit", err, cameras.Allowance())
 		}
 	})
 }
