@@ -30,7 +30,7 @@ func openRemotes(g *Gateway) (feature, error) {
 	g.remotes = s
 	routes := func(locate *api.Locator) (list []api.Route) {
 		for _, kind := range []remote.Kind{remote.Source, remote.Destination} {
-			list = append(list, (&control.Remotes{Kind: kind, Locate: locate, Service: s, Storage: g.access.Storage}).Routes()...)
+			list = append(list, (&control.Remotes{Kind: kind, Locate: locate, Service: s, Access: g.access}).Routes()...)
 		}
 		return list
 	}

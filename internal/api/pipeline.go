@@ -132,7 +132,9 @@ func checkPath(r *Request) error {
 func (s *Server) checkSecrets(r *Request) error {
 	ctx, a, token := r.Context(), s.cfg.Access, r.Credentials.Token
 	for _, p := range r.Params {
-		if p.Key == "room" && a.IsSecretRoom(ctx, p.Value, token) || (p.Key == "publication" || p.Key == "name") && a.IsSecret(ctx, p.Value, token) {
+		// A deletion shows the name to no one, and an earlier release may have stored it.
+		isName := (p.Key == "publication" || p.Key == "name") && r.Method != http.MethodDelete
+		if p.Key == "room" && a.IsSecretRoom(ctx, p.Value, token) || isName && a.IsSecret(ctx, p.Value, token) {
 			return problem.Newf("not-found", "A key is in the place of a name. Leave it out of the URL, and send it as the bearer token.")
 		}
 	}

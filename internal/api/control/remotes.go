@@ -15,7 +15,7 @@ type Remotes struct {
 	Kind    remote.Kind
 	Locate  *api.Locator
 	Service *remote.Service
-	Storage *access.Storage
+	Access  *access.Authority
 }
 
 // Routes returns the routes of the kind.
@@ -95,7 +95,10 @@ func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.Storage.CheckSettings(r.Caller, r.Room()); err != nil {
+	if err := checkNames(h.Access, r, map[string]string{"publication": options.Publication}); err != nil {
+		return err
+	}
+	if err := h.Access.Storage.CheckSettings(r.Caller, r.Room()); err != nil {
 		return err
 	}
 	info, created, err := h.Service.Put(r.Context(), r.Caller, h.id(r), endpoint, options)

@@ -95,6 +95,9 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if !r.Caller.Allows(roomName, auth.Admin) {
 		return access.MissingGrant(roomName, auth.Admin)
 	}
+	if err := checkNames(h.Access, r, body.publicationNames()); err != nil {
+		return err
+	}
 	if err := h.checkNew(roomName, body); err != nil {
 		return err
 	}
@@ -134,6 +137,9 @@ func (h *Rooms) get(w http.ResponseWriter, r *api.Request) error {
 func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 	var body roomRequest
 	if err := r.ReadJSON(w, &body); err != nil {
+		return err
+	}
+	if err := checkNames(h.Access, r, body.publicationNames()); err != nil {
 		return err
 	}
 	if !r.Caller.Allows(r.Room(), auth.Admin) && (!body.IsModeration() || body.hasReadOnly()) {

@@ -100,6 +100,9 @@ func (h *Tokens) join(w http.ResponseWriter, r *api.Request) error {
 	if err := r.ReadJSON(w, &body); err != nil {
 		return err
 	}
+	if err := checkNames(h.Access, r, map[string]string{"identity": body.Identity, "name": body.Name}); err != nil {
+		return err
+	}
 	room := r.Room()
 	request := access.JoinRequest{Room: room, Identity: body.Identity, Name: body.Name, Invite: body.Invite, Previous: body.Previous, Credentials: r.Credentials}
 	switch r.URL.Query().Get("pass_lock") { // not in the body, where older nodes would refuse it

@@ -3,7 +3,11 @@ package access
 import (
 	"context"
 	"regexp"
+	"strings"
 )
+
+// minEmbeddedToken is the length from which a token within a longer name is no coincidence.
+const minEmbeddedToken = 16
 
 // streamKeySyntax matches a stream key within other text, also one that has lost a few characters.
 var streamKeySyntax = regexp.MustCompile(StreamKeyPrefix + `.+_[A-Z2-7]{16}`)
@@ -19,7 +23,7 @@ func (a *Authority) IsSecret(ctx context.Context, name, token string) bool {
 		return true
 	case v.All == nil: // clients send dummies, such as the room's name
 		return false
-	case name == token:
+	case name == token, len(token) >= minEmbeddedToken && strings.Contains(name, token):
 		return true
 	case v.Static == nil:
 		return false

@@ -45,6 +45,11 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 			{"GET", "/hls/" + key + "/index.m3u8", viewer, "", "not-found"},
 			{"PUT", "/v1/rooms/demo/destinations/" + key, admin, `{"url":"rtmp://127.0.0.1/live"}`, "not-found"},
 			{"POST", "/v1/rooms", admin, `{"name":"` + key + `"}`, "field-invalid"},
+			{"PATCH", "/v1/rooms/demo", admin, `{"mix":{"name":"` + static + `"}}`, "field-invalid"},
+			{"PATCH", "/v1/rooms/demo", admin, `{"backup":"` + key + `"}`, "field-invalid"},
+			{"POST", "/v1/rooms/demo/join", "", fixture.WithPassword(static), "field-invalid"},
+			{"PUT", "/v1/rooms/demo/destinations/out", admin, `{"url":"rtmp://127.0.0.1/live","publication":"` + key + `"}`, "field-invalid"},
+			{"POST", "/whip/demo/" + unknown + "-screen", unknown, sdp, "not-found"},
 		} {
 			headers := fixture.JSONHeaders(c.token)
 			if c.body == sdp {
