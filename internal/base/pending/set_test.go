@@ -107,12 +107,12 @@ func TestLedgerCountsAndEndsConnections(t *testing.T) {
 		if got := ledger.Usage(0).Bytes["connections"]; got != connectionSize+inputWeight*100 {
 			t.Errorf("got %d bytes charged, want the connection and its input", got)
 		}
-		rooms := []*memory.Account{ledger.OpenRoom("a", memory.HLS), ledger.OpenRoom("b", memory.HLS)}
+		rooms := []*memory.Account{ledger.OpenRoom("a", memory.HLS), ledger.OpenRoom("b", memory.HLS), ledger.OpenRoom("c", memory.HLS)}
 		for range MaxConnections - 2 {
 			connect(&s, ipv6(2, 0))
 		}
 		for _, room := range rooms { // each is smaller than the connections
-			room.Set(minSize - 1<<20)
+			room.Set(9 << 20)
 		}
 		time.Sleep(time.Second)
 		if u := ledger.Usage(0); u.Ratio > 1 || u.Ended == 0 {
