@@ -32,6 +32,8 @@ func (p Principal) Holder(room string, subnet netip.Addr) fairshare.Holder {
 	}
 	h := fairshare.Holder{Subnet: subnet, Identity: p.Identity, Credential: cmp.Or(p.Identity, p.TokenID)}
 	switch m := p.bearer().method(); {
+	case p.keyCreator != "": // or a tenant would be as many callers as it has keys
+		h.Credential = p.keyCreator
 	case m == viaToken && p.Parent != nil:
 		h.Credential = cmp.Or(p.Parent.Identity, p.Parent.TokenID)
 	case p.Joined || p.Claimed:

@@ -30,8 +30,12 @@ func (a *Authority) Check(p Principal) (Principal, error) {
 			return Principal{}, errRootGone
 		}
 		p.Grants = key
-	case p.StreamKey != "" && a.withdrawn(p.bearer(), name):
-		return Principal{}, errNoStreamKey
+	case p.StreamKey != "":
+		key, ok := a.StreamKeys.get(name, p.StreamKey)
+		if !ok {
+			return Principal{}, errNoStreamKey
+		}
+		p.keyCreator = key.Creator
 	case a.withdrawn(p.bearer(), name):
 		return Principal{}, errNoCredentials
 	}

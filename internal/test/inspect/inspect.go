@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
@@ -33,6 +34,7 @@ import (
 // Probe holds the components of one node.
 type Probe struct {
 	env       *env.Env
+	memory    *memory.Ledger
 	node      *node.Node
 	access    *access.Authority
 	outbox    *outbox.Outbox
@@ -75,6 +77,8 @@ func Of(g *gateway.Gateway) *Probe {
 
 func (p *Probe) add(component any) {
 	switch c := component.(type) {
+	case *memory.Ledger:
+		p.memory = c
 	case *node.Node:
 		p.node = c
 	case *access.Authority:
@@ -117,6 +121,12 @@ func (p *Probe) CatchingUp() int { return p.node.CatchingUp() }
 
 // Registry returns the node's replica of the registry.
 func (p *Probe) Registry() *cluster.Node { return p.node.Registry }
+
+// Memory returns the node's ledger.
+func (p *Probe) Memory() *memory.Ledger { return p.memory }
+
+// Access returns the node's authority.
+func (p *Probe) Access() *access.Authority { return p.access }
 
 // SetRegistryQuota scales the registry quotas of tenants, so that a test can fill them quickly.
 func (p *Probe) SetRegistryQuota(bytes int) { p.access.Storage.SetQuota(bytes) }
