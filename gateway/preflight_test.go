@@ -18,6 +18,7 @@ func TestPreflightWarnings(t *testing.T) {
 	run := func(change func(*gateway.Config)) *testlog.Buffer {
 		cfg := fixture.DefaultConfig(t)
 		cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "off", t.TempDir()
+		cfg.FFmpeg, cfg.RTMP = "off", "off" // or the result would depend on whether ffmpeg is installed
 		change(&cfg)
 		log := new(testlog.Buffer)
 		n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)))

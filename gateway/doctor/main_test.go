@@ -118,6 +118,9 @@ func expect(t *testing.T, r *doctor.Report, id string, verdict doctor.Verdict, s
 // but OK has a remedy.
 func expectOnly(t *testing.T, r *doctor.Report, ids ...string) {
 	t.Helper()
+	if _, err := exec.LookPath("ffmpeg"); err != nil { // the warning is then correct
+		ids = append(ids, "ffmpeg")
+	}
 	for _, c := range r.Results {
 		if (c.Verdict == doctor.Fault || c.Verdict == doctor.Warning) && !slices.Contains(ids, c.ID) {
 			t.Errorf("%s: %s (%s)", c.ID, c.Seen, c.Verdict)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -50,6 +51,7 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 	}
 	base := []string{"--http", "127.0.0.1:0", "--media", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--turn", ":0", "--data", t.TempDir()}
 	protectedURL := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = tokenFile(t) }).URL()
+	_, ffmpegErr := exec.LookPath("ffmpeg") // without it, the warning about it is correct
 	for _, tc := range []struct {
 		name             string
 		args             []string
@@ -73,7 +75,7 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 			found := tc.id == ""
 			for _, c := range r.Results {
 				wrong := c.Verdict == doctor.Fault || c.Verdict == doctor.Warning
-				if wrong && c.ID != tc.id {
+				if wrong && c.ID != tc.id && (c.ID != "ffmpeg" || ffmpegErr == nil) {
 					t.Errorf("%s: %s", c.ID, c.Seen)
 				}
 				found = found || c.ID == tc.id && strings.Contains(c.Seen, tc.seen) && strings.Contains(c.Remedy, tc.remedy)
