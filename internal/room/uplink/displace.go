@@ -92,5 +92,9 @@ func (l *Link) makeRoom(newcomer *reservation) (ends []func()) {
 			ends = append(ends, r.end)
 		}
 	}
+	if newcomer.session != nil {
+		newcomer.displaces = len(consumers) > 0
+		return ends
+	}
 	return append(ends, l.displace(consumers)...)
 }

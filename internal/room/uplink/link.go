@@ -143,9 +143,16 @@ func (l *Link) sum() {
 	for _, c := range destinations {
 		pushed[c] = c.flow()
 	}
+	run(l.update(flows, pushed))
+}
+
+// update applies a new sum, and returns the functions that end the consumers that give way to the
+// viewers that have just started.
+func (l *Link) update(flows []sfu.Flow, pushed map[*consumer]sfu.Flow) (ends []func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
+	var newcomers []*consumer
 	l.playing, l.pushed, l.sending, l.summed = 0, 0, 0, now
 	count := func(total *int64, c *consumer, f sfu.Flow) {
 		if c != nil {
@@ -161,6 +168,9 @@ func (l *Link) sum() {
 		count(&l.playing, c, f)
 		if c != nil && !c.started {
 			c.started = true
+			if r := l.reservations[c.key]; r != nil && r.displaces {
+				newcomers = append(newcomers, c)
+			}
 			l.remove(c.key)
 		}
 	}
@@ -177,6 +187,12 @@ func (l *Link) sum() {
 		}
 	}
 	l.changed()
+	for _, c := range newcomers {
+		missing := min(c.rate, l.playing+l.pushed+l.other-l.limit)
+		chosen, _ := l.choose(demand{caller: c.caller, live: c.sending}, missing)
+		ends = append(ends, l.displace(chosen)...)
+	}
+	return ends
 }
 
 // changed must follow a change of the consumers or the reservations. The caller holds mu.

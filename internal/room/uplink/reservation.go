@@ -29,6 +29,9 @@ type reservation struct {
 	holder  fairshare.Holder
 	live    bool           // the rate would be sent at once
 	session *session.Event // nil until the offer is answered
+	// displaces is set if consumers give way when the viewer starts. An offer that never connects
+	// must not end any.
+	displaces bool
 }
 
 type state int

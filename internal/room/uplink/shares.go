@@ -77,7 +77,7 @@ type demand struct {
 	// onlyIdle is set if there is no caller to compare with, as for a relay.
 	onlyIdle bool
 	// urgent is set on an overloaded link. Otherwise a caller keeps a destination that is all it
-	// takes, because one viewer is no reason to end a broadcast.
+	// takes, and all of them against an anonymous viewer, who is no reason to end a broadcast.
 	urgent bool
 }
 
@@ -118,7 +118,7 @@ func (l *Link) chooseLarger(candidates []*consumer, d demand, chosen []*consumer
 		if missing <= 0 || before[c.caller] < least {
 			break
 		}
-		isKept := !d.urgent && c.flow != nil && c.sending && after(c.caller) <= c.rate
+		isKept := !d.urgent && c.flow != nil && c.sending && (after(c.caller) <= c.rate || d.caller.credential == "")
 		if after(c.caller) >= least && !isKept {
 			chosen, missing = append(chosen, c), missing-c.rate
 			change[c.caller] -= c.rate

@@ -33,6 +33,10 @@ func TestLargestCallerGivesWayDownToTheMargin(t *testing.T) {
 		household, large := n.play(1, 3), n.play(2, 17)
 		n.offer(3).done()
 		wantClosed(t, "after an offer that failed", large, 0)
+		unconnected := n.offer(3).answer()
+		time.Sleep(2 * sampleInterval)
+		wantClosed(t, "after an offer that does not connect", large, 0)
+		unconnected.event.Close("")
 		n.play(3, 6)
 		if n.offer(3) != nil || n.offer(2) != nil {
 			t.Error("two callers within the margin displace each other")
@@ -53,6 +57,7 @@ func TestLearnedLimitTakesOnlyIdleRates(t *testing.T) {
 		viewers[0].setFlow(mbit, false)
 		n.send(int(idleAfter.Seconds())+1, 30, 10)
 		n.play(2, 1)
+		time.Sleep(sampleInterval)
 		wantClosed(t, "idle", viewers[:1], 1)
 	})
 }
