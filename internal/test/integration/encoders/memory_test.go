@@ -65,32 +65,34 @@ func TestIdleKeyframeCachesGiveWay(t *testing.T) {
 
 // Each of a tenant's keys publishes from another address, and holds less than the other room.
 func TestKeysOfOneCreatorGiveWayTogether(t *testing.T) {
-	sim.Run(t, func(t *testing.T) {
-		b := fixture.StartRoom(t, func(c *gateway.Config) { c.MemoryLimit = 64 << 20 })
-		tenant := fixture.Mint(t, fixture.ClaimsWith("acme", "acme-*", auth.Admin))
-		hold := func(room, creator string, host byte, size int64) *memory.Account {
-			key := fixture.Decode[fixture.CreatedKey](t, b.Call("", "POST", "/v1/rooms/"+room+"/keys", creator, `{}`))
-			var credentials access.Credentials
-			credentials.Token, credentials.Kind = auth.Bearer([]string{"Bearer " + key.Secret}, false)
-			caller, err := b.Node.Access().Offer(t.Context(), credentials, room, auth.Publish)
-			if err != nil {
-				t.Fatal(err)
+	for _, subject := range []any{"acme", nil} {
+		sim.Run(t, func(t *testing.T) {
+			b := fixture.StartRoom(t, func(c *gateway.Config) { c.MemoryLimit = 64 << 20 })
+			tenant := fixture.Sign(t, fixture.ClaimsFor("admin", "sub", subject, "rooms", []string{"acme-*"}))
+			hold := func(room, creator string, host byte, size int64) *memory.Account {
+				key := fixture.Decode[fixture.CreatedKey](t, b.Call("", "POST", "/v1/rooms/"+room+"/keys", creator, `{}`))
+				var credentials access.Credentials
+				credentials.Token, credentials.Kind = auth.Bearer([]string{"Bearer " + key.Secret}, false)
+				caller, err := b.Node.Access().Offer(t.Context(), credentials, room, auth.Publish)
+				if err != nil {
+					t.Fatal(err)
+				}
+				owner := memory.Owner{Holder: caller.Holder(room, netip.AddrFrom4([4]byte{192, 0, 2, host})), Room: room}
+				account := b.Node.Memory().Open(owner, memory.Frames)
+				account.OnEnd(account.Close)
+				account.Set(size)
+				return account
 			}
-			owner := memory.Owner{Holder: caller.Holder(room, netip.AddrFrom4([4]byte{192, 0, 2, host})), Room: room}
-			account := b.Node.Memory().Open(owner, memory.Frames)
-			account.OnEnd(account.Close)
-			account.Set(size)
-			return account
-		}
-		honest := hold("demo", admin, 100, 10<<20)
-		for host := range byte(16) {
-			room := fmt.Sprint("acme-", host)
-			b.Node.CreateRoom(t, tenant, `{"name":"`+room+`"}`)
-			hold(room, tenant, host, 3<<20)
-		}
-		time.Sleep(time.Second)
-		if m := memoryOf(t, b.Node); m.Usage > 1 || honest.Ended() {
-			t.Errorf("got %+v, want the tenant's sessions ended in place of the other room's", m)
-		}
-	})
+			honest := hold("demo", admin, 100, 10<<20)
+			for host := range byte(16) {
+				room := fmt.Sprint("acme-", host)
+				b.Node.CreateRoom(t, tenant, `{"name":"`+room+`"}`)
+				hold(room, tenant, host, 3<<20)
+			}
+			time.Sleep(time.Second)
+			if m := memoryOf(t, b.Node); m.Usage > 1 || honest.Ended() {
+				t.Errorf("got %+v, want the tenant's sessions ended in place of the other room's", m)
+			}
+		})
+	}
 }
