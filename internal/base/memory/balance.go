@@ -101,7 +101,14 @@ func (l *Ledger) entries() []entry {
 
 // rank sets l.largest and returns its accounts. l.mu is held.
 func (l *Ledger) rank() (held []entry) {
-	l.largest, held = largestCaller(l.entries())
+	entries := l.entries()
+	l.byCredential = map[string]int64{}
+	for _, e := range entries {
+		if h := e.owner.Holder; h.Subnet.IsValid() {
+			l.byCredential[h.Credential] += e.sum(Sessions)
+		}
+	}
+	l.largest, held = largestCaller(entries)
 	l.ranked = time.Now()
 	if l.load() <= l.shortAt() && l.isTooSmallToBlame(l.largest) {
 		l.largest, held = caller{}, nil
@@ -123,7 +130,11 @@ func (l *Ledger) check(a *Account) error {
 	}
 	// A node that is filled by many small callers is simply full. None is ended for a newcomer.
 	limit := l.limit.Load()
-	if full := l.load() > limit/10*9 && l.largest.load < limit/8; full || l.largest.includes(a.owner) {
+	full := l.load() > limit/10*9 && l.largest.load < limit/8
+	// Nor may an audience grow until the largest caller's sessions end.
+	h := a.owner.Holder
+	crowds := l.load() > limit/20*19 && h.Subnet.IsValid() && l.byCredential[h.Credential] > limit/10
+	if full || crowds || l.largest.includes(a.owner) {
 		l.refused++
 		return ErrShort
 	}

@@ -165,6 +165,28 @@ func TestFullNodeRefusesInsteadOfEnding(t *testing.T) {
 	}
 }
 
+func TestAudienceDoesNotEndTheLargestCallersSessions(t *testing.T) {
+	for _, credential := range []string{"", "password"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLedger(t, nil)
+			for i := range 75 {
+				hold(l, Owner{fairshare.Holder{Credential: "admin"}, fmt.Sprint(i)}, Sessions, mib)
+			}
+			for i := range 500 {
+				a, _ := l.Admit(owner(i, credential, "", fmt.Sprint(i%75)), Sessions, mib/8)
+				a.OnEnd(a.Close)
+				time.Sleep(10 * time.Millisecond)
+			}
+			if u := l.Usage(0); u.Ended != 0 || u.Heap < 94*mib {
+				t.Errorf("got %d MiB in use and %d sessions ended, want 95 and none", u.Heap/mib, u.Ended)
+			}
+			if isRefused(l, owner(1000, "other", "other", "new")) {
+				t.Error("a small caller was refused")
+			}
+		})
+	}
+}
+
 func TestRoomOutputsCountForTheirPublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLedger(t, nil)
