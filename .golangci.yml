@@ -101,8 +101,8 @@ linters:
         linters: [contextcheck]
       - text: deliver->send
         linters: [contextcheck]
-      # It uses the context of the http.Request that api.Request embeds.
-      - text: locateAndAuthorize->catchUp
+      # They use the context of the http.Request that api.Request embeds.
+      - text: locateAndAuthorize->catchUp|runStages->checkSecrets
         linters: [contextcheck]
       - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/transcode/|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.

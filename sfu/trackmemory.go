@@ -13,7 +13,7 @@ const (
 	// buffer and goroutine, and the unused parts of its slabs.
 	trackOverhead = 64 << 10
 	// storedOverhead is what a stored packet takes besides its payload.
-	storedOverhead = int(unsafe.Sizeof(egress.Packet{}) + unsafe.Sizeof(uintptr(0))) //nolint:gosec // only sizes
+	storedOverhead = int(unsafe.Sizeof(egress.Packet{}) + unsafe.Sizeof(uintptr(0)))
 )
 
 // packetSize returns the bytes of a stored packet, or 0 for nil.

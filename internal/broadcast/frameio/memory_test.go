@@ -1,6 +1,7 @@
 package frameio
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +16,7 @@ func TestReaderThatIsBehindGivesWay(t *testing.T) {
 		s := startedSender(t)
 		s.queue.account = ledger.OpenRoom("demo", memory.Queues)
 		s.queue.account.OnShrink(s.queue.shrink)
-		large := append(vp8Delta[:len(vp8Delta):len(vp8Delta)], make([]byte, 100<<10)...)
+		large := append(slices.Clip(vp8Delta), make([]byte, 100<<10)...)
 		for range 10 {
 			s.enqueue(s.packets(large, false, true)...)
 			time.Sleep(100 * time.Millisecond)

@@ -108,7 +108,7 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 	response := &Response{Body: body, Generation: resp.Header.Get(headerGeneration)}
 	ended, release := s.cache.pin(r.room, response)
 	defer release()
-	defer context.AfterFunc(ended, cancel)()
+	defer context.AfterFunc(ended, cancel)() //nolint:contextcheck // ended belongs to the room's account
 	if _, err := io.ReadFull(resp.Body, body); err != nil {
 		if ended.Err() != nil {
 			return nil, errShortOfMemory

@@ -98,7 +98,7 @@ func (p *Pool) serveJob(ctx context.Context, owner string, header http.Header, s
 	copiers.Wait()
 	if ctx.Err() != nil || errors.Is(err, errOwnerDone) {
 		log.Info("transcoding for another node ended")
-		return nil //nolint:nilerr // these are the normal ends of a job
+		return nil // these are the normal ends of a job
 	}
 	log.Warn("transcoding for another node was cut short", "error", err)
 	return err

@@ -24,9 +24,9 @@ const (
 	manyUnconnectedViewers    = 8000
 )
 
-// unnamedToken is the credential of all tokens without a subject or an ID, and of the stream keys
+// unnamedCaller is the credential of all tokens without a subject or an ID, and of the stream keys
 // that a token without a subject has created. No identity has control characters.
-const unnamedToken = "\x00\x00token" //nolint:gosec // not a secret
+const unnamedCaller = "\x00\x00token"
 
 // Holder describes the principal for the sharing of a room's places. Joining again does not change
 // its credential.
@@ -37,14 +37,14 @@ func (p Principal) Holder(room string, subnet netip.Addr) fairshare.Holder {
 	h := fairshare.Holder{Subnet: subnet, Identity: p.Identity, Credential: cmp.Or(p.Identity, p.TokenID)}
 	switch m := p.bearer().method(); {
 	case p.StreamKey != "": // or a tenant would be as many callers as it has keys
-		h.Credential = cmp.Or(p.keyCreator, unnamedToken)
+		h.Credential = cmp.Or(p.keyCreator, unnamedCaller)
 	case m == viaToken && p.Parent != nil:
 		h.Credential = cmp.Or(p.Parent.Identity, p.Parent.TokenID)
 	case p.Joined || p.Claimed:
 		h.Credential = "\x00" + room + "/" + string(m) // no identity has control characters
 	}
 	if h.Credential == "" && !p.Public && !p.Expires.IsZero() {
-		h.Credential = unnamedToken
+		h.Credential = unnamedCaller
 	}
 	if p.Claimed {
 		h.Identity = "\x00" + p.Identity

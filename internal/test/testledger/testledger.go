@@ -14,6 +14,7 @@ const Small = 128 << 20
 
 // Start runs the ledger of a node with a memory limit until the test ends.
 func Start(t testing.TB, limit int64) *memory.Ledger {
+	t.Helper()
 	l := memory.New(memory.Config{
 		Limits: func() memory.Limits { return memory.Limits{Total: limit, Process: limit} },
 		Log:    slog.New(slog.DiscardHandler),
@@ -30,6 +31,7 @@ func capacity(l *memory.Ledger) int64 { return l.ProcessLimit() / 2 }
 // MakeShort charges so much to a room that it has to shrink and is refused new work, but loses
 // none. Closing the returned account ends the shortage.
 func MakeShort(t testing.TB, l *memory.Ledger, room string) *memory.Account {
+	t.Helper()
 	a := l.OpenRoom(room, memory.Sessions)
 	a.Set(capacity(l) / 100 * 81)
 	t.Cleanup(a.Close)
@@ -38,6 +40,7 @@ func MakeShort(t testing.TB, l *memory.Ledger, room string) *memory.Account {
 
 // Fill charges more than the limit to a room, which then loses its work.
 func Fill(t testing.TB, l *memory.Ledger, room string) *memory.Account {
+	t.Helper()
 	a := l.OpenRoom(room, memory.Sessions)
 	a.Set(capacity(l) + 1)
 	t.Cleanup(a.Close)

@@ -42,9 +42,10 @@ func sendKeyframe(c *conn.Conn, n, packets int) error {
 	const all, size = 40, 10_000
 	for i := range packets {
 		payload := append([]byte{0x7c, 0x05}, slices.Repeat([]byte{0x88}, size)...) // FU-A
-		if i == 0 {
+		switch i {
+		case 0:
 			payload[1] |= 0x80
-		} else if i == all-1 {
+		case all - 1:
 			payload[1] |= 0x40
 		}
 		header := rtp.Header{Version: 2, PayloadType: 96, Marker: i == all-1, SequenceNumber: uint16(n*all + i), Timestamp: uint32(n * 90000)}
