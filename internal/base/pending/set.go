@@ -1,5 +1,5 @@
 // Package pending limits the connections whose clients have not been admitted yet, for all
-// protocols together. A listener adds each connection that it accepts, and whoever checks the
+// protocols together. A listener adds each connection that it accepts, and the code that checks the
 // client's credentials admits it. A protocol that forgets to do so loses its connections.
 package pending
 

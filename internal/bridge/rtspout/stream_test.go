@@ -127,12 +127,14 @@ func TestOnlyASlowClientIsChargedAndGivesWay(t *testing.T) {
 			t.Errorf("got %d bytes charged for a payload that the track still holds", got)
 		}
 		time.Sleep(2 * memory.MinLag)
-		if s.Write(packet(12, 2, false)); s.queue.account.Size() < 1<<20 {
+		s.Write(packet(12, 2, false))
+		if s.queue.account.Size() < 1<<20 {
 			t.Errorf("got %d bytes charged for a queue of 1 MiB", s.queue.account.Size())
 		}
 		testledger.MakeShort(t, ledger, "demo")
 		synctest.Wait()
-		if s.Write(packet(13, 3, false)); s.queue.account.Size() >= 1<<20 || src.requests == 0 {
+		s.Write(packet(13, 3, false))
+		if s.queue.account.Size() >= 1<<20 || src.requests == 0 {
 			t.Errorf("got %d bytes and %d keyframe requests, want a skip to the next keyframe", s.queue.account.Size(), src.requests)
 		}
 		s.Write(packet(14, 4, true))

@@ -42,7 +42,8 @@ func TestSourceChargesUnreadPackets(t *testing.T) {
 	if err := s.WriteFrame(0, make([]byte, 1<<20)); err != nil || ledger.Usage(0).Heap < 1<<20 {
 		t.Errorf("got %v and %d bytes charged for an unread frame of 1 MiB", err, ledger.Usage(0).Heap)
 	}
-	if s.Close(); ledger.Usage(0).Heap != 0 {
+	s.Close()
+	if ledger.Usage(0).Heap != 0 {
 		t.Errorf("got %d bytes charged after Close, want 0", ledger.Usage(0).Heap)
 	}
 }

@@ -277,7 +277,8 @@ func TestJobEndsWhenMemoryIsUsedUp(t *testing.T) {
 		ballast.Close()
 		s.after(maxBackoff, Running, "", "t180 t360", 1)
 		s.enable(false)
-		if s.after(time.Second, Off, "", "", 0); ledger.Usage(0).Heap != 0 {
+		s.after(time.Second, Off, "", "", 0)
+		if ledger.Usage(0).Heap != 0 {
 			t.Errorf("got %d bytes charged without a job, want 0", ledger.Usage(0).Heap)
 		}
 	})

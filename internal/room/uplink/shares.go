@@ -82,7 +82,7 @@ type demand struct {
 }
 
 // choose returns the consumers that give way to a demand for the missing rate, and what is still
-// missing then. A learned limit may be wrong, so it takes no media from anybody.
+// missing then. A learned limit may be wrong, so it ends no flowing media.
 func (l *Link) choose(d demand, missing int64) (chosen []*consumer, left int64) {
 	if missing <= 0 {
 		return nil, missing
@@ -144,7 +144,8 @@ func (l *Link) takeRoom(d demand) (ends []func(), fits bool) {
 // largest callers give way to the smallest. trusted says that the limit is known to be real.
 func (l *Link) shed(trusted bool) {
 	l.mu.Lock()
-	if l.overloaded++; l.limit == 0 || float64(l.sending) <= overloadShare*float64(l.limit) {
+	l.overloaded++
+	if l.limit == 0 || float64(l.sending) <= overloadShare*float64(l.limit) {
 		l.overloaded = 0
 	}
 	var chosen []*consumer

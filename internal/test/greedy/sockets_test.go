@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// listener is a socket on which the node receives from anybody.
+// listener is a socket on which the node receives from any client.
 type listener struct {
 	setting string // that names its port, or else "unnamed-N"
 	network string // "tcp" or "udp"

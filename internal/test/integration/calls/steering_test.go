@@ -52,7 +52,8 @@ func TestSessionChangesPublication(t *testing.T) {
 			}
 		}
 		var status struct{ Publication string }
-		if n.Get(t, session+"/status", &status); status.Publication != "bob" {
+		n.Get(t, session+"/status", &status)
+		if status.Publication != "bob" {
 			t.Errorf("the session plays %q, want bob", status.Publication)
 		}
 	})

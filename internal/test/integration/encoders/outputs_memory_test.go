@@ -46,7 +46,8 @@ func (w largeFrames) Write(f bridge.Frame) error {
 	}
 	f.Data = append(f.Data, w.padding...)
 	binary.BigEndian.PutUint32(f.Data, uint32(len(f.Data)-4))
-	if f.Key = n%25 == 0; f.Key {
+	f.Key = n%25 == 0
+	if f.Key {
 		f.Data[4] = 0x65
 	}
 	return w.Writer.Write(f)
@@ -79,7 +80,8 @@ func TestHLSOfLargeFramesIsShortened(t *testing.T) {
 			}
 		}
 		fixture.HLSGet(t, r.Node, "", playlist.Segments[len(playlist.Segments)-1])
-		if t.Logf("the heap grew by %d MiB", peak>>20); peak > smallLimit*3/4 {
+		t.Logf("the heap grew by %d MiB", peak>>20)
+		if peak > smallLimit*3/4 {
 			t.Errorf("want at most %d MiB", smallLimit*3/4>>20)
 		}
 	})
@@ -122,7 +124,8 @@ func TestStalledDestinationsGiveWay(t *testing.T) {
 			e.wantConnected(t, 500*time.Millisecond, true)
 			peak = max(peak, liveHeap()-before-socketBuffers)
 		}
-		if t.Logf("the heap grew by %d MiB", peak>>20); peak > smallLimit*3/4 {
+		t.Logf("the heap grew by %d MiB", peak>>20)
+		if peak > smallLimit*3/4 {
 			t.Errorf("want at most %d MiB", smallLimit*3/4>>20)
 		}
 	})

@@ -19,7 +19,8 @@ func TestBurstIsRecorded(t *testing.T) {
 			w, err := connect(t, r.Node, publication+"/"+r.StreamKey().Secret, opus, h264)
 			for i := 0; i < count && err == nil; i++ {
 				video := frame(h264, i)
-				if video.Key = i%keyframeEvery == 0; video.Key {
+				video.Key = i%keyframeEvery == 0
+				if video.Key {
 					video.Data[4] = 0x65
 				}
 				if err = w.Write(video); err == nil {

@@ -37,7 +37,8 @@ func TestAdaptationIsReported(t *testing.T) {
 		health.WaitContaining(t, "quality.changed", `"cause":"poor-link"`)
 		n.WantMetrics(t, "sluice_viewers_paused 1")
 		var status struct{ Layer whep.Layer }
-		if n.Get(t, session+"/status", &status); !status.Layer.Paused || status.Layer.Estimate == 0 || status.Layer.Feedback != "transport-cc" {
+		n.Get(t, session+"/status", &status)
+		if !status.Layer.Paused || status.Layer.Estimate == 0 || status.Layer.Feedback != "transport-cc" {
 			t.Errorf("got %+v", status)
 		}
 

@@ -46,7 +46,8 @@ func TestPlayersGiveWayOnAFullLink(t *testing.T) {
 			}
 			time.Sleep(15 * time.Second)
 			fixture.NextFrame(t, gatewaytest.ViewBy(t, r.Node.LocalURL(), "other", gatewaytest.Way{Token: tokenOf(newcomer)}, fixture.CodecNamed(t, "VP8")))
-			if time.Sleep(time.Second); len(ended) != 1 {
+			time.Sleep(time.Second)
+			if len(ended) != 1 {
 				t.Errorf("stopped = %t: %d players were disconnected, want 1", stopped, len(ended))
 			}
 		})
