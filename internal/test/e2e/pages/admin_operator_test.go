@@ -44,7 +44,8 @@ func TestE2EAdminCluster(t *testing.T) {
 	}
 	p.Until(`document.querySelectorAll('.leader:not([hidden])').length === 1`)
 	p.Until(`q('.node:has(.leader:not([hidden]))').dataset.node === (await (await fetch('/v1/cluster')).json()).leader`)
-	p.Until(fmt.Sprintf(`/^Load\s+[\d.]+ %%\s+Rooms\s+[1-9]\d*\s+Sessions\s+1\s/.test(q(%q).innerText)`, row+".values"))
+	p.Until(fmt.Sprintf(`/^Load\s+[\d.]+ %%\s+Memory\s+[\d.]+ %%\s+Rooms\s+[1-9]\d*\s+Sessions\s+1\s/.test(q(%q).innerText)`, row+".values"))
+	p.WaitText(row+".largest", room+" (")
 	p.inspect("nodes")
 
 	p.Click(row + ".drain")
