@@ -171,7 +171,7 @@ func (n *cappedNode) exceedTogether(t *testing.T) {
 	t.Helper()
 	almost := make([]byte, 8<<20-1)
 	input := slices.Concat(rawMessage(1, "\x00\x7f\xff\xff"), rawChunk(1, 9, 8<<20, almost), rawChunk(2, 9, 8<<20, almost))
-	n.wantRefusal(t, "RTMP connections together", "memory for incomplete frames", endedSessionsPath, func(room string) {
+	n.wantRefusal(t, "RTMP connections together", "memory is used up", "", func(room string) {
 		var sending sync.WaitGroup
 		for i := range 16 {
 			c, err := net.Dial("tcp", n.rtmp)
@@ -182,6 +182,9 @@ func (n *cappedNode) exceedTogether(t *testing.T) {
 			sending.Go(func() { _, _ = (&net.Buffers{rawPublish(fmt.Sprint(room, "/p", i, "/key")), input}).WriteTo(c) })
 		}
 		sending.Wait()
+		testwait.Eventually(t, "a session has ended for memory", func() bool {
+			return bytes.Contains(harness.Request(t, 200, "GET", n.URL+"/v1/rooms/"+room+endedSessionsPath, ""), []byte(`"overloaded"`))
+		})
 	})
 }
 
