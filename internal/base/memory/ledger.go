@@ -97,6 +97,10 @@ func (l *Ledger) readLimits() {
 // ProcessLimit returns the current Limits.Process.
 func (l *Ledger) ProcessLimit() int64 { return l.processLimit.Load() }
 
+// Spare returns how many more bytes can be charged before memory is nearly short, which may be
+// negative. It takes no lock.
+func (l *Ledger) Spare() int64 { return l.limit.Load()/10*7 - l.load() }
+
 // weigh converts the bytes of child processes to the bytes of heap that are as scarce.
 func (l *Ledger) weigh(processes int64) int64 { return processes * l.processWeight.Load() / weightUnit }
 

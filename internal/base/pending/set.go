@@ -22,7 +22,7 @@ const (
 	// connectionSize estimates the bytes of a connection's goroutines, its buffers and its TLS state.
 	connectionSize = 32 << 10
 	maxSize        = MaxConnections * connectionSize
-	// On a small node they take at most a 16th of the memory, but at least minSize.
+	// Beyond minSize they take only memory that is spare, so that no admitted caller gives way to them.
 	minSize = maxSize / 4
 	// credential makes all connections one caller in the ledger, however many addresses they have.
 	credential = "\x00\x00pending"
@@ -167,7 +167,7 @@ func (s *Set) limit() int {
 	if s.ledger == nil {
 		return maxSize
 	}
-	return int(min(max(s.ledger.ProcessLimit()/16, minSize), maxSize))
+	return int(min(max(int64(s.size)+s.ledger.Spare(), minSize), maxSize))
 }
 
 // oldestOfLargest compares subnets by connections, not by bytes: otherwise a flood of silent

@@ -111,6 +111,9 @@ func TestLedgerCountsAndEndsConnections(t *testing.T) {
 		for range MaxConnections - 2 {
 			connect(&s, ipv6(2, 0))
 		}
+		if got := ledger.Usage(0).Ratio; got < 0.69 || got > 0.7 {
+			t.Errorf("got %.2f of the ledger for connections, want the 0.7 that is spare", got)
+		}
 		for _, room := range rooms { // each is smaller than the connections
 			room.Set(9 << 20)
 		}
