@@ -39,6 +39,7 @@ func TestPlacesGoToTheSmallestShare(t *testing.T) {
 		ask("other creator", "ann", "yard", 3)
 		ask("other room", "eve", "b", 0)
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		for _, p := range held[:3] {
 			ps.release(p)
 			synctest.Wait()
