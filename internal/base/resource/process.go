@@ -7,14 +7,14 @@ func (c Cgroups) Physical() uint64 { return column(read(c.Proc, "meminfo"), "Mem
 
 // Mappable returns what RLIMIT_DATA and RLIMIT_AS leave for the runtime, or 0 if neither
 // is set. They count address space, also that of memory which was returned to the system,
-// so a second reserve is kept for the holes in the heap.
+// so two fifths are kept for the holes that large buffers leave in the heap.
 func (c Cgroups) Mappable(r Runtime) uint64 {
 	var m Memory
 	limits := read(c.Proc, "self/limits")
 	for name, usage := range map[string]string{"Max data size": "VmData:", "Max address space": "VmSize:"} {
 		if limit := column(limits, name); limit != 0 {
 			others := minus(column(read(c.Proc, "self/status"), usage)<<10, r.Mapped)
-			m = m.Within(max(1, minus(limit, 2*Memory{Limit: limit}.Reserve()+others)))
+			m = m.Within(max(1, minus(limit, others)*3/5))
 		}
 	}
 	return m.Limit

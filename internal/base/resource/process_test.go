@@ -11,9 +11,9 @@ func TestResourceLimits(t *testing.T) {
 	runtime := Runtime{Mapped: 30 * mib}
 	for limits, want := range map[string]uint64{
 		"Max data size  unlimited  unlimited  bytes\nMax address space  unlimited  unlimited  bytes":  0,
-		"Max data size  536870912  unlimited  bytes\nMax address space  unlimited  unlimited  bytes":  (512 - 2*64 - 10) * mib,
-		"Max data size  unlimited  unlimited  bytes\nMax address space  2147483648  unlimited  bytes": (2048 - 2*128 - 1200) * mib,
-		"Max data size  536870912  unlimited  bytes\nMax address space  2147483648  unlimited  bytes": (512 - 2*64 - 10) * mib,
+		"Max data size  536870912  unlimited  bytes\nMax address space  unlimited  unlimited  bytes":  (512 - 10) * mib * 3 / 5,
+		"Max data size  unlimited  unlimited  bytes\nMax address space  2147483648  unlimited  bytes": (2048 - 1200) * mib * 3 / 5,
+		"Max data size  536870912  unlimited  bytes\nMax address space  2147483648  unlimited  bytes": (512 - 10) * mib * 3 / 5,
 	} {
 		c := groups(t, "", nil)
 		for name, text := range map[string]string{
