@@ -72,15 +72,17 @@ type usage struct {
 
 func (n *node) memory(t *testing.T) (u usage) {
 	t.Helper()
-	u.profile = n.operator.must(t, "GET", "http://"+n.Admin+"/debug/pprof/heap?gc=1", "")
+	u.profile = n.operator.must(t, "GET", "http://"+n.Admin+"/debug/pprof/heap?gc=1&debug=1", "")
 	m := n.metrics(t)
 	const ledger = "sluice_memory_bytes"
-	u.heap = byteCount(m.sum("go_memstats_heap_alloc_bytes") + m.sum("go_memstats_stack_inuse_bytes"))
+	// The profile has the heap's size right after the collection. That of /metrics includes later garbage.
+	_, stats, _ := strings.Cut(u.profile, "\n# HeapAlloc = ")
+	if _, err := fmt.Sscan(stats, &u.heap); err != nil {
+		t.Fatalf("the heap's size in its profile: %v", err)
+	}
+	u.heap += byteCount(m.sum("go_memstats_stack_inuse_bytes"))
 	u.ledger = byteCount(m.sum(ledger) - m.sum(ledger, `use="unaccounted"`) - m.sum(ledger, `use="processes"`))
 	u.metrics = m
-	if u.heap == 0 {
-		t.Fatal("/metrics lacks the size of the heap")
-	}
 	return u
 }
 
