@@ -148,7 +148,8 @@ func TestBarring(t *testing.T) {
 	if inside.Allows("studio", auth.Admin) || !inside.Allows("other", auth.Admin) || !grants.Allows("studio", auth.Admin) {
 		t.Error("want only the barred room to be denied")
 	}
-	if barred = ""; !inside.Allows("studio", auth.Admin) {
+	barred = ""
+	if !inside.Allows("studio", auth.Admin) {
 		t.Error("the room is still denied after it was unbarred")
 	}
 	barred = "x"

@@ -126,7 +126,8 @@ func (j *JWKS) lookup(kid, alg string) (matching []jwt.VerificationKey, pending 
 		if k.kid != kid && kid != "" { // a token without a kid matches any key
 			continue
 		}
-		if kidKnown = true; k.alg == alg {
+		kidKnown = true
+		if k.alg == alg {
 			matching = append(matching, k.public)
 		}
 	}

@@ -81,7 +81,8 @@ func good() jwt.MapClaims {
 
 // with sets a claim, or deletes it if value is nil.
 func with(claims jwt.MapClaims, name string, value any) jwt.MapClaims {
-	if claims[name] = value; value == nil {
+	claims[name] = value
+	if value == nil {
 		delete(claims, name)
 	}
 	return claims

@@ -18,7 +18,8 @@ func rawHash(t *testing.T, password string) string {
 	h := newPHC()
 	h.memory, h.passes = 8, 1
 	var err error
-	if h.digest, err = h.compute(t.Context(), password); err != nil {
+	h.digest, err = h.compute(t.Context(), password)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return h.String()

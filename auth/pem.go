@@ -118,7 +118,8 @@ func parsePEM(file []byte) (*Keys, error) {
 		if err != nil {
 			return nil, fmt.Errorf("auth: PEM block %d: %w", n, err)
 		}
-		if k.keys = append(k.keys, key); len(k.keys) > maxPEMKeys {
+		k.keys = append(k.keys, key)
+		if len(k.keys) > maxPEMKeys {
 			return nil, fmt.Errorf("auth: the key file has more than %d keys", maxPEMKeys)
 		}
 	}

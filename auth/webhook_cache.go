@@ -90,7 +90,8 @@ func (b *breaker) record(now time.Time, success bool) {
 		b.failures = 0
 		return
 	}
-	if b.failures++; b.isOpen() {
+	b.failures++
+	if b.isOpen() {
 		b.until = now.Add(b.pause)
 	}
 }

@@ -62,7 +62,8 @@ func (h *histogram) bars() []Bar {
 			continue
 		}
 		for barLimit(step) < h.upperLimit(bucket.To) {
-			if step++; len(bars) > 0 {
+			step++
+			if len(bars) > 0 {
 				bars = append(bars, Bar{UpTo: ms(barLimit(step))})
 			}
 		}

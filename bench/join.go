@@ -51,7 +51,8 @@ func (j *joiner) join(ctx context.Context, endpoint string, number int, sampled 
 	j.fleet.joinStarted()
 	defer j.fleet.joinFinished()
 	var err error
-	if v.sock, err = j.network.open(j.bind, v); err != nil {
+	v.sock, err = j.network.open(j.bind, v)
+	if err != nil {
 		return nil, err
 	}
 	v.start = time.Now()

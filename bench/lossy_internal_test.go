@@ -130,7 +130,8 @@ func (l *lossyServer) send(track *webrtc.TrackLocalStaticRTP) {
 		if n%lostByNumber == 0 {
 			continue
 		}
-		if number++; number%lostByStamp == 0 {
+		number++
+		if number%lostByStamp == 0 {
 			number++
 		}
 		stamp{number, time.Now().Add(-40 * time.Millisecond).UnixNano()}.put(payload[2:])
@@ -251,7 +252,8 @@ func TestReplacesEnded(t *testing.T) {
 	c.Duration, c.Settle = 700*time.Millisecond, 300*time.Millisecond
 	steps := 0
 	c.Progress = func(string) {
-		if steps++; steps == 1 {
+		steps++
+		if steps == 1 {
 			server.mu.Lock()
 			defer server.mu.Unlock()
 			if err := server.conns[0].Close(); err != nil {

@@ -122,7 +122,8 @@ func (c *Config) bindAddress(ctx context.Context) (netip.Addr, error) {
 // publish starts the publishers, if WHIP is set, waits for the server to settle and
 // records its usage without viewers.
 func (g *generator) publish(ctx context.Context) (err error) {
-	if g.idle, err = g.observer.now(); err != nil {
+	g.idle, err = g.observer.now()
+	if err != nil {
 		return err
 	}
 	if g.config.WHIP != "" {

@@ -73,7 +73,8 @@ func TestViewerRepeatsFlight(t *testing.T) {
 	if v.ended {
 		t.Error("a handshake record ended the session")
 	}
-	if v.handleDTLS([]byte{recordAlert, 254, 253}); !v.ended {
+	v.handleDTLS([]byte{recordAlert, 254, 253})
+	if !v.ended {
 		t.Error("an alert did not end the session")
 	}
 }
@@ -106,15 +107,18 @@ func TestViewerConsent(t *testing.T) {
 	}
 	later := begin.Add(consentTimeout)
 	for _, wrong := range [][]byte{answer(request.TransactionID, "wrong"), answer(stun.NewTransactionID(), "other password"), {0, 1, 2}} {
-		if v.handle(wrong, len(wrong), 0, later); v.consented != begin {
+		v.handle(wrong, len(wrong), 0, later)
+		if v.consented != begin {
 			t.Errorf("% x was accepted as a response", wrong)
 		}
 	}
 	right := answer(request.TransactionID, "other password")
-	if v.handle(right, len(right)+1, 0, later); v.consented != begin {
+	v.handle(right, len(right)+1, 0, later)
+	if v.consented != begin {
 		t.Error("a truncated response was accepted")
 	}
-	if v.handle(right, len(right), 0, later); v.consented != later || len(v.checked) != 1 {
+	v.handle(right, len(right), 0, later)
+	if v.consented != later || len(v.checked) != 1 {
 		t.Error("a valid response was ignored")
 	}
 
@@ -126,18 +130,22 @@ func TestViewerConsent(t *testing.T) {
 	}
 	forged := build(stun.TransactionID, stun.BindingRequest, stun.NewShortTermIntegrity("guess"), stun.Fingerprint)
 	before := len(w.sent)
-	if v.handle(forged, len(forged), 0, later); len(w.sent) != before {
+	v.handle(forged, len(forged), 0, later)
+	if len(w.sent) != before {
 		t.Error("a check with a wrong password was answered")
 	}
 
-	if v.keepAlive(false, later.Add(consentTimeout)); v.ended {
+	v.keepAlive(false, later.Add(consentTimeout))
+	if v.ended {
 		t.Error("consent expired too early")
 	}
-	if v.keepAlive(false, later.Add(consentTimeout+1)); !v.ended {
+	v.keepAlive(false, later.Add(consentTimeout+1))
+	if !v.ended {
 		t.Error("consent did not expire")
 	}
 	before = len(w.sent)
-	if v.keepAlive(true, later); len(w.sent) != before {
+	v.keepAlive(true, later)
+	if len(w.sent) != before {
 		t.Error("an ended viewer still sends")
 	}
 }

@@ -116,7 +116,8 @@ func (r *backupReader) Read(b []byte) (int, error) {
 	if r.left == 0 {
 		next, err := r.in.Peek(minPageSize)
 		if errors.Is(err, io.EOF) && len(next) > 0 {
-			if r.verified = bytes.Equal(next, r.sum.Sum(nil)); !r.verified {
+			r.verified = bytes.Equal(next, r.sum.Sum(nil))
+			if !r.verified {
 				return 0, fmt.Errorf("%w: wrong checksum: the file is corrupt, incomplete or not a backup", ErrDamaged)
 			}
 		}

@@ -156,7 +156,8 @@ func newCommand(k kind, r Request, body any) ([]byte, error) {
 		c.body = p.pack([]byte{packedFormat})
 	} else {
 		var err error
-		if c.body, err = json.Marshal(body); err != nil {
+		c.body, err = json.Marshal(body)
+		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	}

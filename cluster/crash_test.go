@@ -95,7 +95,8 @@ func runAndKill(t *testing.T, dir string, after int) []ackedWrite {
 			}
 			continue // the last line may be half a line
 		}
-		if acked = append(acked, a); len(acked) == after {
+		acked = append(acked, a)
+		if len(acked) == after {
 			if err := cmd.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}

@@ -72,7 +72,8 @@ type writeTimer struct {
 func (w *writeTimer) begin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.count++; w.count == 1 {
+	w.count++
+	if w.count == 1 {
 		w.since = time.Now()
 	}
 }

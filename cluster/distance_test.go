@@ -34,7 +34,8 @@ func distantNodes(t *testing.T, sites ...string) []*testNode {
 	nodes := newTestNodes(t, len(sites))
 	for i, s := range nodes {
 		s.network = sim.Network(t).Host(sites[i], farRTT)
-		if s.identity, err = link.LoadIdentity(link.IdentityConfig{Node: s.name, CA: ca}); err != nil {
+		s.identity, err = link.LoadIdentity(link.IdentityConfig{Node: s.name, CA: ca})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

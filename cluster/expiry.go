@@ -68,7 +68,8 @@ func (t *txn) purgeExpired() {
 			t.nextExpiry = math.MaxInt64
 			return
 		}
-		if t.nextExpiry = int64(binary.BigEndian.Uint64(k)); t.nextExpiry > t.now {
+		t.nextExpiry = int64(binary.BigEndian.Uint64(k))
+		if t.nextExpiry > t.now {
 			return
 		}
 		recordType, name := k[8], string(k[9:])

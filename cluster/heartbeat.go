@@ -126,7 +126,8 @@ func (t *heartbeatTracker) reset(members []Member, former string, lastResponse t
 		at, graceEnd := now, now.Add(newLeaderGrace)
 		if m.Voter == former {
 			graceEnd = now
-			if at = now.Add(-deadAfter / 2); lastResponse.After(at) {
+			at = now.Add(-deadAfter / 2)
+			if lastResponse.After(at) {
 				at = lastResponse
 			}
 		}

@@ -123,7 +123,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		log: cfg.Log, name: cfg.Node, url: cfg.URL, region: cfg.Region, load: cfg.Load, ready: make(chan struct{}), proposals: make(chan proposal, 4*maxBatch),
 		netFault: cfg.netFault, port: cfg.Port, version: cmp.Or(cfg.version, commandVersion),
 	}
-	if n.forgetAfter = cfg.forgetAfter; n.forgetAfter == 0 {
+	n.forgetAfter = cfg.forgetAfter
+	if n.forgetAfter == 0 {
 		n.forgetAfter = forgetAfter
 	}
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -133,7 +134,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = fmt.Errorf("registry: %w", errors.Join(err, n.Close()))
 		}
 	}()
-	if n.store, err = openLogStore(filepath.Join(cfg.Dir, logFile), cfg.logFault); err != nil {
+	n.store, err = openLogStore(filepath.Join(cfg.Dir, logFile), cfg.logFault)
+	if err != nil {
 		return nil, err
 	}
 	if path := n.store.db.Path(); !hasBothMetaPages(path) {
@@ -142,7 +144,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Port != nil {
 		cfg.OnChange = n.trackMembers(cfg.OnChange)
 	}
-	if n.machine, err = openMachine(cfg); err != nil {
+	n.machine, err = openMachine(cfg)
+	if err != nil {
 		return nil, err
 	}
 	if err := n.start(ctx, cfg); err != nil {

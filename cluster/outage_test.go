@@ -260,7 +260,8 @@ func testHandOver(t *testing.T) {
 		t.Errorf("to an unknown node: got %v, want ErrInvalid", err)
 	}
 	for _, s := range nodes {
-		if leader, _ = leaderOf(t, nodes); leader == s {
+		leader, _ = leaderOf(t, nodes)
+		if leader == s {
 			continue
 		}
 		if err := leader.HandOver(t.Context(), s.name); err != nil {

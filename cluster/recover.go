@@ -50,7 +50,8 @@ type recoveryBase struct {
 // that state a new single-node cluster.
 func rebuildCluster(dir string, source func(*Node, *snapshots) (recoveryBase, error)) (err error) {
 	n := &Node{log: slog.New(slog.DiscardHandler)}
-	if n.store, err = openLogStore(filepath.Join(dir, logFile), nil); err != nil {
+	n.store, err = openLogStore(filepath.Join(dir, logFile), nil)
+	if err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
 	defer func() {
@@ -58,7 +59,8 @@ func rebuildCluster(dir string, source func(*Node, *snapshots) (recoveryBase, er
 			err = fmt.Errorf("recover: %w", err)
 		}
 	}()
-	if n.machine, err = openMachine(Config{Dir: dir, Log: n.log}); err != nil {
+	n.machine, err = openMachine(Config{Dir: dir, Log: n.log})
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.machine.Close()) }()

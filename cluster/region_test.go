@@ -52,7 +52,8 @@ func TestMajorityGathersInTheLargestRegion(t *testing.T) {
 		})
 		leader, _ := leaderOf(t, nodes)
 		last := leader.raft.LastIndex()
-		if time.Sleep(3 * time.Second); leader.raft.LastIndex() != last {
+		time.Sleep(3 * time.Second)
+		if leader.raft.LastIndex() != last {
 			t.Errorf("the voters keep changing: %s", votersOf(t, nodes))
 		}
 	})

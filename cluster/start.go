@@ -26,7 +26,8 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
-	if n.voter, err = n.store.identify(newest != nil, len(cfg.Join) == 0); err != nil {
+	n.voter, err = n.store.identify(newest != nil, len(cfg.Join) == 0)
+	if err != nil {
 		return err
 	}
 	if err := n.store.check(n.voter, newest, cfg.Port != nil); err != nil {

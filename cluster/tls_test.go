@@ -53,10 +53,12 @@ func TestNodesWithCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		log := slog.New(slog.DiscardHandler)
-		if s.port, err = link.Listen(s.address, id, log); err != nil {
+		s.port, err = link.Listen(s.address, id, log)
+		if err != nil {
 			t.Fatal(err)
 		}
-		if s.Node, err = Open(t.Context(), Config{Node: s.name, Dir: s.dir, Log: log, Port: s.port, Join: addresses(members), Expect: 3}); err != nil {
+		s.Node, err = Open(t.Context(), Config{Node: s.name, Dir: s.dir, Log: log, Port: s.port, Join: addresses(members), Expect: 3})
+		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { s.stop(t) })

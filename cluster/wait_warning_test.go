@@ -181,7 +181,8 @@ func TestWarnTimer(t *testing.T) {
 		if warnings != 3 {
 			t.Errorf("got %d warnings in two minutes, want 3", warnings)
 		}
-		if p.reset(); p.isDue() {
+		p.reset()
+		if p.isDue() {
 			t.Error("a warning is due right after reset")
 		}
 	})

@@ -132,7 +132,8 @@ func (a *Agent) adopt(s *Session) {
 	a.ice.Store(&iceSession{own: a.own(), server: credentialsOf(s.Answer)})
 	a.active = sdpLine(s.Answer, "a=setup:") != "active"
 	var ok bool
-	if a.to, ok = firstUDP(s.Answer); !ok {
+	a.to, ok = firstUDP(s.Answer)
+	if !ok {
 		a.t.Fatalf("expected a UDP candidate with an address in the answer, got none")
 	}
 	a.rebind()

@@ -203,7 +203,8 @@ func (f *fakeWHEP) patch(w http.ResponseWriter, r *http.Request, s *fakeSession)
 	body, _ := io.ReadAll(r.Body) // a truncated body is malformed
 	text, match := string(body), r.Header.Get("If-Match")
 	kind := mediaType(r.Header.Get("Content-Type"))
-	if s.patches++; s.patches > 100 && !f.is("unlimited") || s.patches > 12 && f.is("burst-refused") {
+	s.patches++
+	if s.patches > 100 && !f.is("unlimited") || s.patches > 12 && f.is("burst-refused") {
 		w.Header().Set("Retry-After", "1")
 		s.patches = 0
 		w.WriteHeader(http.StatusTooManyRequests)

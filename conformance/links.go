@@ -72,7 +72,8 @@ func parseLink(s string) (l Link, rest string, ok bool) {
 	if !ok {
 		return l, s, false
 	}
-	if l.Target, s, ok = strings.Cut(s, ">"); !ok {
+	l.Target, s, ok = strings.Cut(s, ">")
+	if !ok {
 		return l, s, false
 	}
 	l.Params = map[string]string{}

@@ -69,7 +69,8 @@ func (r *sseReader) field(line string) {
 	case "retry":
 		e.Retry = value
 	case "data":
-		if e.DataLines++; e.DataLines > 1 {
+		e.DataLines++
+		if e.DataLines > 1 {
 			e.Data += "\n"
 		}
 		e.Data += value

@@ -280,7 +280,8 @@ func checkSourceLines(t *T) {
 	if lines == 0 {
 		t.Skipf("the answer has no SSRC lines")
 	}
-	if slices.Sort(cnames); len(slices.Compact(cnames)) > 1 {
+	slices.Sort(cnames)
+	if len(slices.Compact(cnames)) > 1 {
 		faults = append(faults, fmt.Sprintf("expected one cname for all streams, got %v", cnames))
 	}
 	t.reportFaults(faults)

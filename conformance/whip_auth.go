@@ -126,7 +126,8 @@ func checkNoToken(t *T) {
 	t.Want(open, "201 or 4xx without a token", func(s int) bool { return s == http.StatusCreated || ClientError(s) })
 	for _, value := range []string{"Bearer undefined", "Bearer null", "Bearer "} {
 		r := t.postAndDelete(t.Room.WHIP, PublishOffer(), anonymous, header("Authorization", value))
-		if t.Want(r, "the same status as without a token, "+http.StatusText(open.Status)+", to "+value, Is(open.Status)); r.Status == http.StatusUnauthorized {
+		t.Want(r, "the same status as without a token, "+http.StatusText(open.Status)+", to "+value, Is(open.Status))
+		if r.Status == http.StatusUnauthorized {
 			for _, c := range r.Header.Values("WWW-Authenticate") {
 				if t.Strict() && strings.Contains(c, "error=") {
 					t.Errorf("expected no error in the challenge to %q, got %q", value, c)

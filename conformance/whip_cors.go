@@ -99,7 +99,8 @@ func (t *T) preflight(at, method, fields, from string) *Response {
 func listed(r *Response, name string) []string {
 	var list []string
 	for member := range strings.SplitSeq(strings.Join(r.Header.Values(name), ","), ",") {
-		if member = strings.ToLower(strings.TrimSpace(member)); member != "" {
+		member = strings.ToLower(strings.TrimSpace(member))
+		if member != "" {
 			list = append(list, member)
 		}
 	}

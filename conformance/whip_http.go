@@ -101,7 +101,8 @@ func checkAllow(t *T) {
 		}
 		var got []string
 		for m := range strings.SplitSeq(strings.Join(r.Header.Values("Allow"), ","), ",") {
-			if m = strings.TrimSpace(m); m != "" {
+			m = strings.TrimSpace(m)
+			if m != "" {
 				got = append(got, m)
 			}
 		}

@@ -38,9 +38,10 @@ func TestNodeWithAuth(t *testing.T) {
 			"turns:turn.example.org:5349?transport=tcp secret=abcdefgh\nturn:turn.example.org:3478?transport=tcp secret=abcdefgh\n")
 	})
 	target := targetOf(n)
-	if target.Token, err = keys.Mint(auth.Claims{
+	target.Token, err = keys.Mint(auth.Claims{
 		Identity: "suite", Rooms: []auth.Pattern{"demo"}, Can: []auth.Grant{auth.Publish, auth.Subscribe}, Expires: time.Now().Add(time.Hour),
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	target.Only = []string{"WHIP-AUTH", "WHIP-LINK", "WHIP-CORS", "WHIP-HTTP", "WHIP-PROB", "WHIP-EXT"}

@@ -104,7 +104,8 @@ func checkTURNLogin(t *T) {
 	c.nonce = "0123456789abcdef"
 	m := c.signed(stun.MethodAllocate, overUDP)
 	c.want("an unknown nonce", m, 438)
-	if c.storeNonce(m); codeOf(m) == 438 && (c.nonce == "0123456789abcdef" || c.nonce == "") {
+	c.storeNonce(m)
+	if codeOf(m) == 438 && (c.nonce == "0123456789abcdef" || c.nonce == "") {
 		t.Errorf("expected a new NONCE with the 438, got %q after %q", c.nonce, known)
 	}
 }

@@ -99,7 +99,8 @@ func checkPublishedPorts(t *testing.T, o object, settings map[string]string) {
 	}
 	slices.Sort(got)
 	slices.Sort(want)
-	if want = slices.Compact(want); !slices.Equal(got, want) {
+	want = slices.Compact(want)
+	if !slices.Equal(got, want) {
 		t.Errorf("got the published ports %q, want %q", got, want)
 	}
 }

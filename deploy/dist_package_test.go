@@ -75,7 +75,8 @@ func checkInstallation(m *debianMachine, install string) (key string) {
 	m.t.Helper()
 	out := m.run("umask 077; " + install)
 	m.expect("cd /etc/sluice; stat -c '%U:%G %a' . tokens sluice.env /var/lib/sluice", "root:root 755\nroot:sluice 640\nroot:sluice 640\nsluice:sluice 700")
-	if key = m.run(showKey); len(key) != 48 || strings.Contains(out, key) {
+	key = m.run(showKey)
+	if len(key) != 48 || strings.Contains(out, key) {
 		m.t.Errorf("got the key %q and the output %q, want 48 characters that are not printed", key, out)
 	}
 	m.expect(showState, "inactive")

@@ -173,7 +173,8 @@ func (b *batch) sendMessages(messages []message) int {
 		for ; n < len(messages) && (messages[n].count == 1 || b.socket.kernel.segments); n++ {
 			b.calls.fill(b, n, &messages[n], messages[n].start, messages[n].end)
 		}
-		if i = b.sendFilled(messages[:n], i); i < n {
+		i = b.sendFilled(messages[:n], i)
+		if i < n {
 			return i
 		}
 		if i < len(messages) {

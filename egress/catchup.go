@@ -195,7 +195,8 @@ func (c *catchup) pop() *Packet {
 // constrained link, or 0.
 func (c *catchup) fill(now time.Time, linkRate float64) {
 	c.control.media = c.rate()
-	if c.control.tick(now); linkRate > 0 {
+	c.control.tick(now)
+	if linkRate > 0 {
 		c.control.rate = linkRate
 	}
 	elapsed := min(now.Sub(c.filled), maxCredit)

@@ -71,10 +71,12 @@ func newFakeClient(t testing.TB, profile srtp.ProtectionProfile) *fakeClient {
 	f := &fakeClient{t: t, keys: testKeys(t, profile)}
 	var err error
 	// Disable replay protection, so that the tests see reused indexes.
-	if f.in, err = srtp.CreateContext(f.keys.LocalKey, f.keys.LocalSalt, profile); err != nil {
+	f.in, err = srtp.CreateContext(f.keys.LocalKey, f.keys.LocalSalt, profile)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if f.out, err = srtp.CreateContext(f.keys.RemoteKey, f.keys.RemoteSalt, profile); err != nil {
+	f.out, err = srtp.CreateContext(f.keys.RemoteKey, f.keys.RemoteSalt, profile)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return f

@@ -118,7 +118,8 @@ func (v *Viewer) handleNACK(media uint32, lost nackPairs, now time.Time) {
 		v.mu.Lock()
 		for more && left > 0 && n < len(batch) {
 			var seq uint16
-			if seq, more = lost.next(); !more {
+			seq, more = lost.next()
+			if !more {
 				break
 			}
 			left--
@@ -287,7 +288,8 @@ func (s *Stream) retransmit(out *batch, l lookup, p *Packet, now time.Time) {
 		if link != nil && s.usesTransportCC(l.from) {
 			v.assignTransportSeq(&h)
 		}
-		if size = s.transmitRTX(out, &h, l.from, p); h.hasTransport {
+		size = s.transmitRTX(out, &h, l.from, p)
+		if h.hasTransport {
 			link.sent(&h, size, now)
 		}
 	} else {

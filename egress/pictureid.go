@@ -24,7 +24,8 @@ type pictureShift struct {
 func (p *Packet) pictureIDs() (n pictureIDs) {
 	if at := int(p.PictureID); at != 0 && at+1 < len(p.Payload) {
 		n.hasID = true
-		if n.id = uint16(p.Payload[at]); n.id&0x80 != 0 { // M: 15 bits
+		n.id = uint16(p.Payload[at])
+		if n.id&0x80 != 0 { // M: 15 bits
 			n.id = binary.BigEndian.Uint16(p.Payload[at:]) & 0x7fff
 		}
 	}

@@ -27,7 +27,8 @@ func newPoller() *poller {
 		return nil
 	}
 	p := &poller{file: os.NewFile(uintptr(fd), "eventfd")}
-	if p.conn, err = p.file.SyscallConn(); err != nil {
+	p.conn, err = p.file.SyscallConn()
+	if err != nil {
 		p.close()
 		return nil
 	}

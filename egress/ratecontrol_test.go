@@ -89,7 +89,8 @@ func TestRateControlWithoutReports(t *testing.T) {
 	}
 	after := blind.rate
 	blind.onNACK(epoch.Add(time.Second + blindInterval/2)) // the same queue, still
-	if blind = run(blind, time.Second, time.Second+4*blindInterval); blind.rate < after*growSlow-1 || blind.rate > after*growSlow+1 {
+	blind = run(blind, time.Second, time.Second+4*blindInterval)
+	if blind.rate < after*growSlow-1 || blind.rate > after*growSlow+1 {
 		t.Errorf("400 ms after NACKs: got %.0f bit/s, want %.0f", blind.rate, after*growSlow)
 	}
 
@@ -97,13 +98,15 @@ func TestRateControlWithoutReports(t *testing.T) {
 	if quiet.rate != 4e6 {
 		t.Errorf("awaiting reports: got %.0f bit/s, want no growth before %v", quiet.rate, blindAfter)
 	}
-	if quiet = run(quiet, blindAfter, blindAfter+paceTick); quiet.rate <= 4e6 {
+	quiet = run(quiet, blindAfter, blindAfter+paceTick)
+	if quiet.rate <= 4e6 {
 		t.Error("got no growth after blindAfter without reports")
 	}
 	quiet.observe(linkReport{received: 10, newest: epoch}, epoch.Add(time.Second))
 	rate := quiet.rate
 	quiet.onNACK(epoch.Add(2 * time.Second))
-	if quiet = run(quiet, 2*time.Second, 3*time.Second); quiet.rate != rate {
+	quiet = run(quiet, 2*time.Second, 3*time.Second)
+	if quiet.rate != rate {
 		t.Errorf("a report came: got %.0f bit/s, want %.0f: neither time nor NACKs change it", quiet.rate, rate)
 	}
 }

@@ -65,11 +65,13 @@ func TestNoReplayWhileTheKeyframeIsSent(t *testing.T) {
 		s.OnLostStart(func() { replays++ })
 		s.Bind(cam.track, videoFormat, cam.backlog(time.Second/30))
 		time.Sleep(20 * time.Millisecond)
-		if requestKeyframe(t, v, client, videoSSRC); replays != 0 || len(client.takeRTP(videoSSRC)) == 0 {
+		requestKeyframe(t, v, client, videoSSRC)
+		if replays != 0 || len(client.takeRTP(videoSSRC)) == 0 {
 			t.Fatalf("got %d replays in the middle of the keyframe, want 0", replays)
 		}
 		time.Sleep(time.Second)
-		if requestKeyframe(t, v, client, videoSSRC); replays != 1 {
+		requestKeyframe(t, v, client, videoSSRC)
+		if replays != 1 {
 			t.Errorf("got %d replays after the keyframe, want 1", replays)
 		}
 	})
@@ -82,7 +84,8 @@ func TestKnownLossReplaysEvenDuringTheKeyframe(t *testing.T) {
 		s.OnLostStart(func() { replays++ })
 		s.Bind(cam.track, videoFormat, cam.backlog(time.Second/30))
 		time.Sleep(20 * time.Millisecond)
-		if v.RequestKeyframe(); replays != 1 {
+		v.RequestKeyframe()
+		if replays != 1 {
 			t.Errorf("got %d replays, want 1", replays)
 		}
 	})

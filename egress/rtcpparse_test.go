@@ -231,7 +231,8 @@ func FuzzFeedback(f *testing.F) {
 				break
 			}
 			parseWithPion(rest[:n]).compare(t, got, err)
-			if whole = err == nil; !whole {
+			whole = err == nil
+			if !whole {
 				break
 			}
 			if len(next) != len(rest)-n {

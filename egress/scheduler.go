@@ -111,7 +111,8 @@ func (sc *scheduler) leave(src Source) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	f := sc.flows[src]
-	if f.bound--; f.bound == 0 {
+	f.bound--
+	if f.bound == 0 {
 		delete(sc.flows, src)
 	}
 }
@@ -151,7 +152,8 @@ func (sc *scheduler) takeHeld(into *waitList, now time.Time) (due time.Time) {
 		sc.held.reset()
 		return time.Time{}
 	}
-	if due = sc.held.since.Add(holdTime); now.Before(due) {
+	due = sc.held.since.Add(holdTime)
+	if now.Before(due) {
 		return due
 	}
 	sc.held, *into = *into, sc.held
@@ -181,7 +183,8 @@ func (sc *scheduler) endTurn(f *flow) (since time.Time) {
 		since, f.served = f.round.since, 0
 		f.round.reset()
 	}
-	if f.active = len(f.round.streams)+len(f.waiting.streams) > 0; f.active {
+	f.active = len(f.round.streams)+len(f.waiting.streams) > 0
+	if f.active {
 		sc.turns[f.priority].push(f)
 	}
 	return since

@@ -139,7 +139,8 @@ func (sh *shard) work(now time.Time) (next time.Time) {
 	sh.releasePartial(now)
 
 	oldest, filled := sh.serve(priorityAudio, now)
-	if sh.audioSlices++; !filled || sh.audioSlices == maxAudioSlices {
+	sh.audioSlices++
+	if !filled || sh.audioSlices == maxAudioSlices {
 		sh.audioSlices = 0
 		if since, _ := sh.serve(priorityVideo, now); since.Before(oldest) {
 			oldest = since

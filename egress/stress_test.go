@@ -433,7 +433,8 @@ func (s *stress) runViewer(i int) {
 		}
 		f := audioFormat
 		if kind == "video" {
-			if f = videoFormat; i%2 == 0 {
+			f = videoFormat
+			if i%2 == 0 {
 				f = plainFormat
 			}
 		}

@@ -38,7 +38,8 @@ func TestYieldRunsSocketReader(t *testing.T) {
 		}
 	}
 	// Not the sum: yields go on while the system has descheduled the reader's thread.
-	if slices.Sort(yields[:]); yields[datagrams*3/4] > 4 {
+	slices.Sort(yields[:])
+	if yields[datagrams*3/4] > 4 {
 		t.Errorf("got %v yields for the datagrams, want about one each", yields)
 	}
 	if got := testing.AllocsPerRun(100, p.poll); got != 0 {

@@ -96,7 +96,8 @@ func (b *budget) surplus() (most []*roomLog) {
 	defer b.mu.Unlock()
 	logs := map[string][]*roomLog{}
 	for l, c := range b.logs {
-		if logs[c.payer] = append(logs[c.payer], l); len(logs[c.payer]) > len(most) {
+		logs[c.payer] = append(logs[c.payer], l)
+		if len(logs[c.payer]) > len(most) {
 			most = logs[c.payer]
 		}
 	}
@@ -161,7 +162,8 @@ func (b *budget) release(l *roomLog) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.bytes -= l.charge.bytes
-	if b.rooms[l.charge.sender]--; b.rooms[l.charge.sender] == 0 {
+	b.rooms[l.charge.sender]--
+	if b.rooms[l.charge.sender] == 0 {
 		delete(b.rooms, l.charge.sender)
 	}
 	delete(b.logs, l)

@@ -71,11 +71,14 @@ func (h *Hub) Notify(room string, n Notice) error {
 // keep stores a notice and reports whether it differs from the previous one.
 func (l *roomLog) keep(n Notice, f *frame) (changed bool, err error) {
 	k := kept{frame: f, moderators: n.Moderators}
-	if k.data, err = jsonbody.Marshal(n.Data); err != nil {
+	k.data, err = jsonbody.Marshal(n.Data)
+	if err != nil {
 		return false, fmt.Errorf("events: encode a notice: %w", err)
 	}
-	if k.value = k.data; n.Value != nil {
-		if k.value, err = jsonbody.Marshal(n.Value); err != nil {
+	k.value = k.data
+	if n.Value != nil {
+		k.value, err = jsonbody.Marshal(n.Value)
+		if err != nil {
 			return false, fmt.Errorf("events: encode a notice: %w", err)
 		}
 	}

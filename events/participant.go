@@ -107,7 +107,8 @@ func (l *roomLog) join(listener *Listener, j Join, created bool) error {
 		p.State, t = old.value.State, ParticipantChanged
 	} else {
 		var err error
-		if p.State, err = patchState(nil, p.State); err != nil {
+		p.State, err = patchState(nil, p.State)
+		if err != nil {
 			return err
 		}
 		if err := l.admit(j); err != nil {
@@ -282,7 +283,8 @@ func (h *Hub) SetState(room, id string, patch json.RawMessage, sender string) (P
 	}
 	p := old.value
 	var err error
-	if p.State, err = patchState(p.State, patch); err != nil || slices.Equal(p.State, old.value.State) {
+	p.State, err = patchState(p.State, patch)
+	if err != nil || slices.Equal(p.State, old.value.State) {
 		return p, err
 	}
 	return p, l.putParticipant(ParticipantChanged, p)

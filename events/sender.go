@@ -53,7 +53,8 @@ func (s *senderLimiter) allow(sender string, now time.Time) bool {
 	// An address at its limit gets no further buckets, and a person at its limit takes
 	// nothing from the address.
 	if b := s.each[address]; b != nil {
-		if b.used = now; b.TokensAt(now) < 1 {
+		b.used = now
+		if b.TokensAt(now) < 1 {
 			return false
 		}
 	}

@@ -86,7 +86,8 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip
 			return nil, fmt.Errorf("advertise: look up %s: %w; use IP addresses if this machine cannot resolve the name", text, err)
 		}
 		for _, a := range found {
-			if a = a.Unmap(); !slices.Contains(all, a) {
+			a = a.Unmap()
+			if !slices.Contains(all, a) {
 				all = append(all, a)
 			}
 		}

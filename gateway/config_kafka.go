@@ -75,7 +75,8 @@ func (c *Config) kafkaTarget() kafka.Target {
 func (c *Config) loadKafkaCredentials() (credentials kafka.Credentials, err error) {
 	if c.hasKafkaTLS() {
 		credentials.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-		if credentials.TLS.RootCAs, err = readRoots(c.KafkaCA); err != nil {
+		credentials.TLS.RootCAs, err = readRoots(c.KafkaCA)
+		if err != nil {
 			return credentials, settingError("kafka-ca", err)
 		}
 	}

@@ -86,7 +86,8 @@ func (c *Config) checkAuthURLs(ctx context.Context) error {
 	if c.AuthWebhook != "" {
 		var hook *auth.Webhook
 		unused := make([]byte, 32) // fileErrors checks the real secrets
-		if hook, hookErr = auth.NewWebhook(auth.WebhookConfig{URL: c.AuthWebhook, Secrets: [][]byte{unused}}); hookErr == nil {
+		hook, hookErr = auth.NewWebhook(auth.WebhookConfig{URL: c.AuthWebhook, Secrets: [][]byte{unused}})
+		if hookErr == nil {
 			hookErr = hook.Close()
 		}
 	}
@@ -94,7 +95,8 @@ func (c *Config) checkAuthURLs(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		cancel() // so that nothing is fetched
 		var jwks *auth.JWKS
-		if jwks, jwksErr = auth.NewJWKS(ctx, auth.JWKSConfig{URL: c.AuthJWKS}); jwksErr == nil {
+		jwks, jwksErr = auth.NewJWKS(ctx, auth.JWKSConfig{URL: c.AuthJWKS})
+		if jwksErr == nil {
 			jwksErr = jwks.Close()
 		}
 	}
@@ -108,7 +110,8 @@ func (c *Config) checkRecordingTools() error {
 	}
 	if c.RecordStore != "" && (c.RecordStoreCA == "" || canPreview(c.RecordStoreCA)) {
 		var s *store.Store
-		if s, storeErr = store.Open(c.recordStore()); storeErr == nil {
+		s, storeErr = store.Open(c.recordStore())
+		if storeErr == nil {
 			s.Close()
 		}
 	}

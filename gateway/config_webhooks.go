@@ -136,7 +136,8 @@ func loadWebhookSecrets(cfg *Config) (map[string][]webhook.Secret, error) {
 	for _, endpoint := range cfg.WebhookURL {
 		secrets[endpoint] = shared
 		for _, file := range cfg.secretFilesFor(endpoint) {
-			if secrets[endpoint], err = readWebhookSecrets(file); err != nil {
+			secrets[endpoint], err = readWebhookSecrets(file)
+			if err != nil {
 				return nil, settingError("webhook-endpoint-secrets", err)
 			}
 		}

@@ -246,7 +246,8 @@ func tokenizeYAML(path string, text []byte) (token.Tokens, error) {
 		if strings.IndexByte(`[]{},:-?&*!|>#%"'`, b) < 0 {
 			continue
 		}
-		if punctuation++; punctuation > maxYAMLPunctuation {
+		punctuation++
+		if punctuation > maxYAMLPunctuation {
 			return nil, exceeded(bytes.Count(text[:i], []byte("\n"))+1, maxYAMLPunctuation, "punctuation characters")
 		}
 	}

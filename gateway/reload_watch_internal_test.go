@@ -32,7 +32,8 @@ func TestFileWatcher(t *testing.T) {
 	w = fileWatcher{}
 	w.add(path)
 	for polls := 1; time.Duration(polls)*filePollInterval <= 2*time.Second; polls++ {
-		if replace(polls); w.poll() {
+		replace(polls)
+		if w.poll() {
 			return
 		}
 	}

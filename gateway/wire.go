@@ -36,15 +36,18 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	if err != nil {
 		return settingError("data", err)
 	}
-	if g.secrets, err = openSecrets(ctx, cfg, g.log); err != nil {
+	g.secrets, err = openSecrets(ctx, cfg, g.log)
+	if err != nil {
 		return err
 	}
-	if g.pages, err = cfg.newPages(); err != nil {
+	g.pages, err = cfg.newPages()
+	if err != nil {
 		return err
 	}
 	acme := cfg.acme()
 	acme.Node, acme.Log = id, g.log
-	if acme.Roots, err = loadRoots(cfg.ACMECA); err != nil {
+	acme.Roots, err = loadRoots(cfg.ACMECA)
+	if err != nil {
 		return err
 	}
 	g.node, err = node.Open(ctx, node.Config{
@@ -61,7 +64,8 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	})
 	g.mutes = mutes.New(registry, g.log)
 	g.certs = listener.NewCertificates(g.secrets.cert.Load, acme, registry)
-	if g.secrets.webhooks, err = openWebhooks(cfg, &g.recordingSpace, g.log); err != nil {
+	g.secrets.webhooks, err = openWebhooks(cfg, &g.recordingSpace, g.log)
+	if err != nil {
 		return err
 	}
 	g.outbox = outbox.New(g.secrets.webhooks, g.node, g.rpc, g.log)
@@ -169,7 +173,8 @@ func (g *Gateway) openPlacement(context.Context) error {
 
 // openAPI creates the HTTP API, and then connects all components to the cluster.
 func (g *Gateway) openAPI(context.Context) (err error) {
-	if g.api, err = g.newAPI(); err != nil {
+	g.api, err = g.newAPI()
+	if err != nil {
 		return fmt.Errorf("gateway: %w", err)
 	}
 	applyMutes := func(c cluster.Change) { g.mutes.Apply(c, g.node.ID) }

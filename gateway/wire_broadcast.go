@@ -26,7 +26,8 @@ import (
 func openWorkers(g *Gateway) (_ feature, err error) {
 	g.ffmpeg = ffmpeg.New(g.cfg.FFmpeg, g.log).WithMaxPixels(g.cfg.TranscodeMaxPixels).WithLedger(g.memory)
 	g.admission.CountChildren(g.ffmpeg.WorkCPU)
-	if g.encoder, err = encoder.New(g.ffmpeg, g.cfg.encoder(g.node.ID, g.log)); err != nil {
+	g.encoder, err = encoder.New(g.ffmpeg, g.cfg.encoder(g.node.ID, g.log))
+	if err != nil {
 		return feature{}, err
 	}
 	g.transcodePool = workers.New(workers.Config{

@@ -118,7 +118,8 @@ func TestConcurrentStartAndDelete(t *testing.T) {
 					}
 				})
 			}
-			if all.Wait(); won.Load() != 1 {
+			all.Wait()
+			if won.Load() != 1 {
 				b.Fatalf("got %d successful calls, want 1", won.Load())
 			}
 		}
@@ -134,7 +135,8 @@ func TestConcurrentStartAndDelete(t *testing.T) {
 				return n.Delete(b.Context(), id)
 			})
 		}
-		if b.after(time.Minute); b.listDir(n.cfg.Dir) != nil {
+		b.after(time.Minute)
+		if b.listDir(n.cfg.Dir) != nil {
 			b.Errorf("got files %v, want none", b.listDir(n.cfg.Dir))
 		}
 	})
@@ -203,7 +205,8 @@ func TestStartErrors(t *testing.T) {
 		b.after(second)
 		for at, want := range map[*node]error{n: recording.ErrClosed, full: recording.ErrNoSpace, broken: recording.ErrDisk} {
 			b.wantErr(errOf(at.Start(recording.Options{Room: room})), want)
-			if at.wantStates(); len(at.List("")) > 0 || b.listDir(at.cfg.Dir) != nil {
+			at.wantStates()
+			if len(at.List("")) > 0 || b.listDir(at.cfg.Dir) != nil {
 				b.Errorf("%s kept a recording that failed to start", at.cfg.Node)
 			}
 		}

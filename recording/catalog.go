@@ -114,7 +114,8 @@ func (c *Catalog) missing(room, after string, limit int, found map[string]Manife
 	var cursors []string
 	ids := make(map[string]bool, len(found))
 	for cursor, m := range found {
-		if ids[m.ID] = true; cursor > after {
+		ids[m.ID] = true
+		if cursor > after {
 			cursors = append(cursors, cursor)
 		}
 	}

@@ -166,7 +166,8 @@ func TestE2ECatalogDamage(t *testing.T) {
 		if m, err := c.Info(ctx, id); err != nil || m.State != Failed || m.Room != "demo" {
 			t.Errorf("got %+v, %v; want it failed", m, err)
 		}
-		if b.must(c.Delete(ctx, id)); slices.Contains(b.Objects(), "demo/"+id+"/0.mp4") {
+		b.must(c.Delete(ctx, id))
+		if slices.Contains(b.Objects(), "demo/"+id+"/0.mp4") {
 			t.Errorf("the media of %s is left", id)
 		}
 	}

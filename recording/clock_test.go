@@ -28,7 +28,8 @@ func stall(from, to time.Duration) func(time.Duration, *frame) {
 	var held []*rtp.Packet
 	return func(at time.Duration, f *frame) {
 		f.Network = func(p []*rtp.Packet) (out []*rtp.Packet) {
-			if held = append(held, p...); at < from || at >= to {
+			held = append(held, p...)
+			if at < from || at >= to {
 				out, held = held, nil
 			}
 			return out
@@ -128,7 +129,8 @@ func TestBurstsAreNotRetimed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runFixture(t, func(b *fixture, n *node) {
 				video, audio := b.avSenders(0, 10*second)
-				if video.Edit = c.edit(); c.audioToo {
+				video.Edit = c.edit()
+				if c.audioToo {
 					audio.Edit, audio.Reports, video.Reports = c.edit(), recordingtest.Never, recordingtest.Never
 				}
 				n.publish(video, audio)

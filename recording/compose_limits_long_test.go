@@ -44,7 +44,8 @@ func recordCostly(t *testing.T, count int, size, format string) recording.Compos
 			clip.Frames = append(clip.Frames, []byte(delimiter+data))
 		}
 		for i := range count {
-			if n.join(fmt.Sprint("p", i), &sender{Clip: clip, To: 600 * ms}); id == "" {
+			n.join(fmt.Sprint("p", i), &sender{Clip: clip, To: 600 * ms})
+			if id == "" {
 				id = n.start()
 			}
 		}

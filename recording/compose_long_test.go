@@ -218,7 +218,8 @@ func TestComposeRotatedVideo(t *testing.T) {
 					return packets
 				}
 			}
-			if n.join(codec, camera); id == "" {
+			n.join(codec, camera)
+			if id == "" {
 				id = n.start()
 			}
 		}

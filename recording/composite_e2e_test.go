@@ -72,7 +72,8 @@ func TestE2ECompositeAndStore(t *testing.T) {
 		running := &entry{record: record{Manifest: Manifest{ID: newID(), State: Recording, Options: Options{Room: "demo"}}}, holds: 1}
 		a.table.change(func() { a.table.insert(running) })
 		_, err := a.Catalog().Compose(ctx, other, Grid)
-		if a.table.forget(running); err != nil {
+		a.table.forget(running)
+		if err != nil {
 			t.Fatal(err)
 		}
 		a.Close() // so that the test alone applies the settings below

@@ -52,7 +52,8 @@ func (c *slowComposer) Compose(ctx context.Context, job recording.ComposeJob) (o
 			return out, ctx.Err()
 		case <-time.After(second):
 		}
-		if done = append(done, '.'); c.broken.Load() {
+		done = append(done, '.')
+		if c.broken.Load() {
 			return out, errors.New("cannot decode " + filepath.Join(job.Dir, "0.mp4"))
 		}
 		if err := os.WriteFile(steps, done, 0o600); err != nil {
@@ -183,7 +184,8 @@ func TestCompositeFailsAndIsRetried(t *testing.T) {
 			b.Errorf("got %v, want ErrDamaged", err)
 		}
 		m, err := n.Compose(b.Context(), id, recording.Speaker)
-		if b.must(err); m.Composite.Attempt != 4 {
+		b.must(err)
+		if m.Composite.Attempt != 4 {
 			b.Errorf("got %+v, want the fourth attempt", m.Composite)
 		}
 		b.after(11 * second)
@@ -255,7 +257,8 @@ func TestKeyframesAreRequestedForComposing(t *testing.T) {
 			video.OnRequest = func() { requests.Add(1); wanted.Store(true) }
 			if !c.keyframes {
 				video.Edit = during(second, time.Hour, func(f *frame) {
-					if dropKeyframe(f); wanted.Swap(false) {
+					dropKeyframe(f)
+					if wanted.Swap(false) {
 						f.Data = video.Clip.Frames[0]
 					}
 				})
@@ -264,7 +267,8 @@ func TestKeyframesAreRequestedForComposing(t *testing.T) {
 			n.start(func(o *recording.Options) { o.Compose = c.layout })
 			b.until(2 * second)
 			requests.Store(0)
-			if b.until(24500 * ms); requests.Load() != c.want {
+			b.until(24500 * ms)
+			if requests.Load() != c.want {
 				b.Errorf("%+v: got %d requests", c, requests.Load())
 			}
 		}, new(slowComposer).configure)

@@ -22,7 +22,8 @@ func (a *Archive) Delete(ctx context.Context, id string) error {
 	}
 	defer a.table.release(e)
 	r := a.table.recordOf(e)
-	if m = r.Manifest; r.Awaits != "" && m.State == Finishing { // the previous node would keep its spool files
+	m = r.Manifest
+	if r.Awaits != "" && m.State == Finishing { // the previous node would keep its spool files
 		return ErrBusy
 	}
 	if err := a.deleteStored(ctx, e.dir, &m); err != nil { // first, because only the local manifest lists the objects

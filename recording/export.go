@@ -58,7 +58,8 @@ func Export(ctx context.Context, from, to string) (res finisher.Result, err erro
 		if _, err := os.Stat(spoolDir(from)); err == nil {
 			from = spoolDir(from)
 		}
-		if job.Spools, err = spool.List(from); err != nil {
+		job.Spools, err = spool.List(from)
+		if err != nil {
 			return res, err
 		}
 	}

@@ -17,7 +17,8 @@ func (a *Archive) finish(ctx context.Context, e *entry) error {
 	a.space.beginCopy()
 	err := a.createParts(ctx, e.dir, &r)
 	if err == nil {
-		if r.State, r.Error = Ready, ""; a.cfg.Store != nil {
+		r.State, r.Error = Ready, ""
+		if a.cfg.Store != nil {
 			r.State = Uploading
 		}
 		if r.Compose != "" {

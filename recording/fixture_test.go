@@ -216,7 +216,8 @@ func (b *fixture) publish(publication, identity string, nodes []*node, senders .
 	var sending, session sync.WaitGroup
 	for i, s := range senders {
 		w := &trackSink{claims: claims, cfg: sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: s.Clip.Codec, SSRC: uint32(b.sessions*10 + i), RID: s.RID}}
-		if w.onRequest = s.OnRequest; w.onRequest != nil {
+		w.onRequest = s.OnRequest
+		if w.onRequest != nil {
 			w.cfg.Codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
 		}
 		w.cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation}

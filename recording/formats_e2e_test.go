@@ -22,7 +22,8 @@ func TestOpusPacketsGrow(t *testing.T) {
 	runFixture(t, func(b *fixture, n *node) {
 		_, audio := b.avSenders(0, 6*second)
 		audio.Edit = func(at time.Duration, f *frame) {
-			if f.Data = []byte{0xf8, 0xff, 0xfe}; at >= 3*second {
+			f.Data = []byte{0xf8, 0xff, 0xfe}
+			if at >= 3*second {
 				f.Data = []byte{0xfb, 3, 0xff, 0xfe, 0xff, 0xfe, 0xff, 0xfe} // three frames of 20 ms
 				if at%(60*ms) != 0 {
 					skipFrame(f)

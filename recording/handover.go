@@ -104,7 +104,8 @@ func (h *Handover) rollBack(ctx context.Context, entries []*entry) {
 				e.Successor = ""
 			}
 		})
-		if h.a.saveAndRelease(e); err != nil && !moved && !errors.Is(err, ErrNotFound) {
+		h.a.saveAndRelease(e)
+		if err != nil && !moved && !errors.Is(err, ErrNotFound) {
 			h.a.cfg.Log.Warn("cancelling a handover failed; the other node may keep recording for a minute", "recording", id, "node", h.node, "err", err)
 		}
 	}

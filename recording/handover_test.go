@@ -134,7 +134,8 @@ func TestSuccessorRefuses(t *testing.T) {
 		b.move(n[0], b.node("full", func(c *recording.Config) { c.MinFree = 1 << 60 }))
 		b.until(21 * second)
 		m := n[0].finish(id, 1)
-		if b.wantPart(m.Parts[0], []int{600, 1000}); m.Complete || len(m.Omitted) != 1 {
+		b.wantPart(m.Parts[0], []int{600, 1000})
+		if m.Complete || len(m.Omitted) != 1 {
 			b.Errorf("got %+v", m)
 		}
 	})

@@ -17,7 +17,8 @@ func withSets(clip *recordingtest.Clip) *recordingtest.Clip {
 	startCode := []byte{0, 0, 1}
 	var sets []byte
 	for nal := range bytes.SplitSeq(clip.Frames[0], startCode) {
-		if nal = bytes.TrimRight(nal, "\x00"); len(nal) > 0 && (nal[0] == 0x67 || nal[0] == 0x68) {
+		nal = bytes.TrimRight(nal, "\x00")
+		if len(nal) > 0 && (nal[0] == 0x67 || nal[0] == 0x68) {
 			sets = slices.Concat(sets, startCode, nal)
 		}
 	}

@@ -92,7 +92,8 @@ func lastWrite(dir string, started time.Time) (last time.Time, size int64) {
 	names, _ := spool.List(spoolDir(dir)) // the finisher reports errors in the spool files
 	for _, name := range names {
 		if info, err := os.Stat(name); err == nil {
-			if size += info.Size(); info.ModTime().After(last) {
+			size += info.Size()
+			if info.ModTime().After(last) {
 				last = info.ModTime()
 			}
 		}

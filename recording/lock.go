@@ -29,7 +29,8 @@ func (l *dirLock) acquire(dir string, log *slog.Logger) (err error) {
 	if l.unlock != nil {
 		return nil
 	}
-	switch l.unlock, err = lockDir(dir); {
+	l.unlock, err = lockDir(dir)
+	switch {
 	case errors.Is(err, errLocked):
 		return fmt.Errorf("recording: %s %w", dir, err)
 	case err != nil && !errors.Is(err, os.ErrNotExist):

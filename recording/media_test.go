@@ -71,7 +71,8 @@ func TestIrregularPublishers(t *testing.T) {
 		{name: "sequence numbers jump", video: during(4*second, 4010*ms, func(f *frame) { f.Skip = 20000 }), frames: []int{300, 500}},
 		{name: "packets are duplicated and reversed", frames: []int{300, 500}, video: during(2*second, 8*second, func(f *frame) {
 			f.Network = func(p []*rtp.Packet) (out []*rtp.Packet) {
-				if held = append(held, p...); f.N%10 == 9 {
+				held = append(held, p...)
+				if f.N%10 == 9 {
 					out, held = slices.Repeat(held, 2), nil
 				}
 				slices.Reverse(out)
@@ -252,7 +253,8 @@ func TestPublisherReturns(t *testing.T) {
 				if !m.Complete || m.Duration != 20000 {
 					b.Errorf("got complete %v, duration %d ms", m.Complete, m.Duration)
 				}
-				if b.wantInSync(n.file(m, 0)); c.parts == 1 {
+				b.wantInSync(n.file(m, 0))
+				if c.parts == 1 {
 					b.wantPart(m.Parts[0], []int{300, 500}, "video off-air 5000+10000", "audio off-air 5000+10000")
 					return
 				}

@@ -33,7 +33,8 @@ func TestCongestionIsNotRetimed(t *testing.T) {
 		"audio in DTX shares a queue": {10 * second, func(video, audio *sender) {
 			video.Edit = growing(0, 10)
 			audio.Edit = func(at time.Duration, f *frame) {
-				if video.Edit(at, f); at%(400*ms) != 0 {
+				video.Edit(at, f)
+				if at%(400*ms) != 0 {
 					skipFrame(f)
 				}
 			}

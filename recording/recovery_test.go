@@ -111,7 +111,8 @@ func TestDamagedSpool(t *testing.T) {
 		b.rewrite(firstSpool(n.cfg.Dir, id), func(data []byte) []byte { data[info.Size()+500] ^= 1; return data })
 		m := n.finish(id, 1)
 		b.wantPart(m.Parts[0], []int{157, 287}, "video damaged 2230+770", "audio damaged 2260+260")
-		if b.wantInSync(n.file(m, 0)); m.Complete {
+		b.wantInSync(n.file(m, 0))
+		if m.Complete {
 			b.Error("got a complete recording, want an incomplete one")
 		}
 	})
@@ -128,7 +129,8 @@ func TestUnreadableSpool(t *testing.T) {
 		b.rewrite(firstSpool(n.cfg.Dir, id), func(data []byte) []byte { clear(data[:400]); return data })
 		m := n.finish(id, 1)
 		b.wantPart(m.Parts[0], []int{30, 50})
-		if b.after(time.Minute); m.Complete || len(m.Omitted) != 1 || len(b.listDir(n.cfg.Dir, id, "spool")) != 2 {
+		b.after(time.Minute)
+		if m.Complete || len(m.Omitted) != 1 || len(b.listDir(n.cfg.Dir, id, "spool")) != 2 {
 			b.Errorf("got %+v", m)
 		}
 	})
@@ -169,7 +171,8 @@ func TestExport(t *testing.T) {
 		for _, from := range []string{firstSpool(dir, id), filepath.Join(dir, id)} {
 			to := filepath.Join(b.TempDir(), "new")
 			res, err := recording.Export(b.Context(), from, to)
-			if b.must(err); res.Parts[0].SHA256 != want.SHA256 {
+			b.must(err)
+			if res.Parts[0].SHA256 != want.SHA256 {
 				b.Errorf("%s: got %+v, want %+v", from, res.Parts, want)
 			}
 			if _, err := recording.Export(b.Context(), from, to); err == nil {
@@ -198,7 +201,8 @@ func TestVerify(t *testing.T) {
 
 		b.rewrite(file, func(data []byte) []byte { return data[:len(data)-1] })
 		v, err := recording.Verify(file, manifest)
-		if b.wantErr(err, recording.ErrAltered); len(v.Altered) != 1 || v.Altered[0].To != m.Bytes {
+		b.wantErr(err, recording.ErrAltered)
+		if len(v.Altered) != 1 || v.Altered[0].To != m.Bytes {
 			b.Errorf("got %+v", v.Altered)
 		}
 	})

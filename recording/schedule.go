@@ -165,7 +165,8 @@ func (s *scheduler) startJob(ctx context.Context, e *entry, j job, do func(conte
 			log.Error("a recording job failed and will be retried", "err", err)
 		}
 		s.table.change(func() {
-			if e.job = jobNone; !failed {
+			e.job = jobNone
+			if !failed {
 				e.failures = 0
 				return
 			}

@@ -93,7 +93,8 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 		a.cfg.OnChange(r.Manifest)
 	}
 	a.table.change(func() {
-		if e.recorder, e.holds = rec, e.holds-1; a.table.closed {
+		e.recorder, e.holds = rec, e.holds-1
+		if a.table.closed {
 			rec.Stop(recorder.NodeStopped)
 		}
 	})
@@ -237,7 +238,8 @@ func (a *Archive) stop(ctx context.Context, match func(*entry) bool) error {
 			if e.job == jobRotate {
 				e.abort() // do not wait for the next recorder's keyframes
 			}
-			if stopped = false; e.recorder != nil && e.Successor == "" && e.job == jobNone {
+			stopped = false
+			if e.recorder != nil && e.Successor == "" && e.job == jobNone {
 				e.stopping = true
 				e.recorder.Stop(recorder.Stopped)
 			}

@@ -185,10 +185,12 @@ func (t *entryTable) release(e *entry) { t.change(func() { e.holds-- }) }
 // it, and cancels its job and waits for it. The caller must call release.
 func (t *entryTable) acquireExclusive(ctx context.Context, id string) (e *entry, err error) {
 	err = t.await(ctx, func() bool {
-		if e = t.entries[id]; e == nil || e.holds > 0 || e.recorder != nil {
+		e = t.entries[id]
+		if e == nil || e.holds > 0 || e.recorder != nil {
 			return e == nil
 		}
-		if e.holds++; e.job != jobNone {
+		e.holds++
+		if e.job != jobNone {
 			e.abort()
 		}
 		return true

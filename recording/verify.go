@@ -65,7 +65,8 @@ func Verify(file, manifest string) (*Verdict, error) {
 	case named < 0 && len(parts) > 1:
 		return nil, fmt.Errorf("%w: no part has its hash; give it the name of its part, like %q, to learn where it differs", ErrAltered, v.Part.File)
 	}
-	if v.Altered = altered; info.Size() != v.Part.Bytes {
+	v.Altered = altered
+	if info.Size() != v.Part.Bytes {
 		return v, fmt.Errorf("%w: it has %d bytes of %d", ErrAltered, info.Size(), v.Part.Bytes)
 	}
 	return v, ErrAltered

@@ -283,7 +283,8 @@ func TestPatchRate(t *testing.T) {
 			switch {
 			case err == nil:
 			case errors.Is(err, session.ErrRateLimited) && w.Header().Get("Retry-After") == "1":
-				if limited++; i < 50 {
+				limited++
+				if i < 50 {
 					t.Fatalf("request %d was refused, want the first 50 accepted", i)
 				}
 			default:

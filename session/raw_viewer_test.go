@@ -292,7 +292,8 @@ func (r *rawViewer) join() *egress.Viewer {
 		r.t.Fatal(err)
 	}
 	var err error
-	if r.out, err = srtp.CreateContext(keys.Keys.LocalMasterKey, keys.Keys.LocalMasterSalt, keys.Profile); err != nil {
+	r.out, err = srtp.CreateContext(keys.Keys.LocalMasterKey, keys.Keys.LocalMasterSalt, keys.Profile)
+	if err != nil {
 		r.t.Fatal(err)
 	}
 	select {

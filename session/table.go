@@ -97,14 +97,16 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 		causes:          map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 	}
 	t.admission.init()
-	if t.candidates, err = mux.Candidates(m.Addr(), cfg.Advertise); err != nil {
+	t.candidates, err = mux.Candidates(m.Addr(), cfg.Advertise)
+	if err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
 	shared := transport.Config{
 		Mux: m, Certificate: cert, Fingerprint: fingerprint, Candidates: t.candidates, TCP: cfg.TCP, Log: log,
 		ConnectTimeout: cfg.ConnectTimeout, ConsentTimeout: cfg.ConsentTimeout,
 	}
-	if t.publisherGroup, err = transport.NewPublisherGroup(shared); err != nil {
+	t.publisherGroup, err = transport.NewPublisherGroup(shared)
+	if err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
 	t.plane = egress.NewPlane(log, m.Writers()...)

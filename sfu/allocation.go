@@ -55,7 +55,8 @@ func (a *allocation) startAdaptation(stream *egress.Stream) {
 		trace = func(in adapt.Input, d adapt.Decision) { rs.cfg.Trace(a.sub.cfg.Session, in, d) }
 	}
 	a.stream, a.shared = stream, a.sub.budget != nil && stream.CanShare()
-	if stream.Adapt(a, trace); a.shared {
+	stream.Adapt(a, trace)
+	if a.shared {
 		stream.JoinBudget(a.sub.budget.link)
 	}
 }
@@ -105,7 +106,8 @@ func (a *allocation) rebalance(now time.Time) {
 		return
 	}
 	selected := a.cause == CauseSelected
-	if a.setChoice(a.stream.Rebalance(int(a.sub.priority), now)); selected {
+	a.setChoice(a.stream.Rebalance(int(a.sub.priority), now))
+	if selected {
 		a.cause = CauseSelected
 	}
 }
@@ -194,18 +196,21 @@ func (a *allocation) recordLayer(v *sink, paused bool) {
 	if v.bound {
 		next.RID, next.Spatial, next.Temporal = v.track.cfg.RID, v.limits.spatial, v.limits.temporal
 	}
-	switch next.Cause = a.layer.Cause; {
+	next.Cause = a.layer.Cause
+	switch {
 	case !v.bound && !paused:
 		return // nothing is live, or a keyframe is pending
 	case a.layer.Cause == "":
 		next.Cause = CauseStart
 	case next != a.layer:
-		if next.Cause = a.cause; next.Cause == "" {
+		next.Cause = a.cause
+		if next.Cause == "" {
 			next.Cause = CausePublisher
 		}
 		a.sub.room.rooms.layerChanged(a.sub.cfg.Session, a.layer, next)
 	}
-	if a.layer = next; v.next == nil {
+	a.layer = next
+	if v.next == nil {
 		a.cause = ""
 	}
 }

@@ -66,7 +66,8 @@ func (s *Subscription) leaveBudget() {
 	if s.cfg.Speakers {
 		s.room.countSpeakerSessions(-1)
 	}
-	if b.members = slices.DeleteFunc(b.members, func(o *Subscription) bool { return o == s }); len(b.members) == 0 {
+	b.members = slices.DeleteFunc(b.members, func(o *Subscription) bool { return o == s })
+	if len(b.members) == 0 {
 		delete(s.room.budgets, s.cfg.Budget)
 	}
 }

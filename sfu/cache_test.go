@@ -50,7 +50,8 @@ func TestCacheKeepsOrder(t *testing.T) {
 	if got := seqsOf(c.share()); !slices.Equal(got, []uint64{20, 21}) {
 		t.Errorf("got %v", got)
 	}
-	if shared = c.share(); cap(shared) != len(shared) {
+	shared = c.share()
+	if cap(shared) != len(shared) {
 		t.Error("appending to the shared slice would overwrite the cache")
 	}
 }

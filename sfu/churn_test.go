@@ -82,7 +82,8 @@ func (c *churner) step() {
 		}
 	case 5:
 		s, err := c.rs.Subscribe(room, name, SubscriptionConfig{Ended: func() {}})
-		if c.allowed(err, ErrNotLive, ErrRoomNotFound, ErrTooMany); err == nil {
+		c.allowed(err, ErrNotLive, ErrRoomNotFound, ErrTooMany)
+		if err == nil {
 			a, v := play(s)
 			c.subs, c.viewers = append(c.subs, s), append(c.viewers, a, v)
 		}
@@ -116,12 +117,14 @@ func (c *churner) step() {
 func (c *churner) publish(room, name string) {
 	src := newSource(c.t)
 	claim, err := c.rs.Publish(room, name, ClaimConfig{Identity: pick(c.rng, "", "ann", "bob"), Ended: func(EndReason) { src.close() }})
-	if c.allowed(err, ErrPublicationBusy, ErrTooMany); err != nil {
+	c.allowed(err, ErrPublicationBusy, ErrTooMany)
+	if err != nil {
 		return
 	}
 	c.claims, c.closing = append(c.claims, claim), append(c.closing, src.close)
 	track, err := claim.AddTrack(TrackConfig{Kind: "video", Codec: vp8}, src)
-	if c.allowed(err, ErrClosed); err != nil {
+	c.allowed(err, ErrClosed)
+	if err != nil {
 		return
 	}
 	c.sources = append(c.sources, src)

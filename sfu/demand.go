@@ -102,7 +102,8 @@ func (d viewerDemand) count(r *room, n int) {
 		p.demand = make(demandCounts)
 	}
 	before := p.demand.total()
-	if p.demand[d.Demand] += n; p.demand[d.Demand] == 0 {
+	p.demand[d.Demand] += n
+	if p.demand[d.Demand] == 0 {
 		delete(p.demand, d.Demand)
 	}
 	if p.demand.total() != before {

@@ -64,7 +64,8 @@ func TestDemandOfOtherNodes(t *testing.T) {
 		if got := back.Offers()[0].Demand; got != (Demand{VP8: NeedSmaller}) {
 			t.Errorf("got %+v for the edge itself, want only the local demand", got)
 		}
-		if edge.Demand(map[string]Demand{"main": {H264: NeedAll}, "absent": {VP8: NeedAll}}); signalled(local) {
+		edge.Demand(map[string]Demand{"main": {H264: NeedAll}, "absent": {VP8: NeedAll}})
+		if signalled(local) {
 			t.Error("got a signal for an unchanged report")
 		}
 		edge.Close()

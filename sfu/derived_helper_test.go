@@ -112,7 +112,8 @@ func (p *transcoded) add(rid string, codec webrtc.RTPCodecCapability, size bitst
 	p.t.Helper()
 	f := &videoFeed{source: newSource(p.t), size: size}
 	var err error
-	if f.track, err = p.source.track.Derive(TrackConfig{Kind: "video", Codec: codec, SSRC: 9, RID: rid}, f); err != nil {
+	f.track, err = p.source.track.Derive(TrackConfig{Kind: "video", Codec: codec, SSRC: 9, RID: rid}, f)
+	if err != nil {
 		p.t.Fatal(err)
 	}
 	p.derived = append(p.derived, f)

@@ -215,7 +215,8 @@ func TestRelayedDerivedLayers(t *testing.T) {
 		p := &transcoded{Claim: c, t: t, rs: rs}
 		add := func(rid string, codec webrtc.RTPCodecCapability, size bitstream.Size) *videoFeed {
 			f := &videoFeed{source: newSource(t), size: size}
-			if f.track, err = c.AddTrack(TrackConfig{Kind: "video", Codec: codec, RID: rid, Derived: rid != ""}, numberedFeed{f}); err != nil {
+			f.track, err = c.AddTrack(TrackConfig{Kind: "video", Codec: codec, RID: rid, Derived: rid != ""}, numberedFeed{f})
+			if err != nil {
 				t.Fatal(err)
 			}
 			if rid != "" {

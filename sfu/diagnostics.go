@@ -205,7 +205,8 @@ func (t *Track) lacksKeyframe(now time.Time) bool {
 // lastKeyframe returns when the last keyframe arrived, or when the track was added if
 // none has, and the timeout for the next keyframe.
 func (t *Track) lastKeyframe() (at time.Time, timeout time.Duration) {
-	if at = loadTime(&t.diagnostics.keyframe); at.IsZero() {
+	at = loadTime(&t.diagnostics.keyframe)
+	if at.IsZero() {
 		return t.added, firstKeyframeTimeout
 	}
 	return at, keyframeTimeout
@@ -331,7 +332,8 @@ func (s *Subscription) Diagnose(now time.Time) Trouble {
 	if c == nil || trouble != "" {
 		return trouble
 	}
-	switch trouble = c.Diagnose(now); trouble {
+	trouble = c.Diagnose(now)
+	switch trouble {
 	case PoorLink, PathMTU: // uplink problems; recoverable packets have been retransmitted
 		return ""
 	case ProfileDiffers: // whether it matters depends on the viewer's offer
@@ -384,7 +386,8 @@ func (s *Subscription) diagnoseViewer(now time.Time) (c *Claim, watched sink, tr
 		return nil, sink{}, MutedMedia
 	}
 	if !s.waitingSince.IsZero() {
-		if trouble = s.diagnoseWait(p.current, now); trouble == BFrames {
+		trouble = s.diagnoseWait(p.current, now)
+		if trouble == BFrames {
 			return p.current, sink{out: s.sinks[video].out}, "" // the claim knows when they end
 		}
 		return nil, sink{}, trouble

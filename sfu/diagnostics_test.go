@@ -33,14 +33,16 @@ func encodeAs(t *testing.T, rs *Rooms, codec webrtc.RTPCodecCapability) *encoder
 	t.Helper()
 	e := &encoder{publisher: &publisher{src: newSource(t), ended: make(chan EndReason, 1)}, t: t}
 	var err error
-	if e.Claim, err = rs.Publish("r", "", ClaimConfig{Video: true}); err != nil {
+	e.Claim, err = rs.Publish("r", "", ClaimConfig{Video: true})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(e.Close)
 	if err := e.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if e.track, err = e.AddTrack(TrackConfig{Kind: "video", Codec: codec, SSRC: 7}, e.src); err != nil {
+	e.track, err = e.AddTrack(TrackConfig{Kind: "video", Codec: codec, SSRC: 7}, e.src)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return e

@@ -163,7 +163,8 @@ func (t *Track) expectedRate(now time.Time) int64 {
 		return e.rate
 	}
 	measured, age := t.withHeaders(t.rates(now)), now.Sub(t.added)
-	switch e.at = now; {
+	e.at = now
+	switch {
 	case age < 2*rateSettleTime && e.announced > 0: // a relayed track begins with a burst from the cache
 		e.rate = e.announced
 	case age < rateSettleTime: // the first keyframe is spread over a second

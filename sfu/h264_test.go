@@ -20,7 +20,8 @@ func readNALs(t testing.TB, name string) (nals [][]byte) {
 		t.Fatal(err)
 	}
 	for part := range bytes.SplitSeq(b, []byte{0, 0, 1}) {
-		if part = bytes.TrimRight(part, "\x00"); len(part) > 0 {
+		part = bytes.TrimRight(part, "\x00")
+		if len(part) > 0 {
 			nals = append(nals, part)
 		}
 	}

@@ -208,11 +208,13 @@ func publishCodec(t *testing.T, rs *Rooms, room, name string, codec webrtc.RTPCo
 	p := &publisher{src: newSource(t), ended: make(chan EndReason, 1)}
 	cfg.Ended = func(reason EndReason) { p.src.close(); p.ended <- reason }
 	var err error
-	if p.Claim, err = rs.Publish(room, name, cfg); err != nil {
+	p.Claim, err = rs.Publish(room, name, cfg)
+	if err != nil {
 		t.Fatalf("publish: %v", err)
 	}
 	t.Cleanup(p.Close)
-	if p.track, err = p.AddTrack(TrackConfig{Kind: "video", Codec: codec, SSRC: 7}, p.src); err != nil {
+	p.track, err = p.AddTrack(TrackConfig{Kind: "video", Codec: codec, SSRC: 7}, p.src)
+	if err != nil {
 		t.Fatalf("add track: %v", err)
 	}
 	return p

@@ -52,7 +52,8 @@ func TestRequestsAreRetriedAndGivenUp(t *testing.T) {
 		t.Error("got a deadline after giving up")
 	}
 	r.want()
-	if sent = r.run(start.Add(time.Minute), time.Second, nil); len(sent) != 1 {
+	sent = r.run(start.Add(time.Minute), time.Second, nil)
+	if len(sent) != 1 {
 		t.Errorf("a new viewer: got %v", sent)
 	}
 }

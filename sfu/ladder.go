@@ -112,7 +112,8 @@ func (t *Track) subsets() (list []layerLimits) {
 		list = append(list, l)
 	}
 	for n := int(t.temporal.Load()) - 1; n > 0; n-- {
-		if l.temporal = n; n == 1 || t.codec != bitstream.VP8 { // see limitsFor
+		l.temporal = n
+		if n == 1 || t.codec != bitstream.VP8 { // see limitsFor
 			list = append(list, l)
 		}
 	}
@@ -138,7 +139,8 @@ func (s *usage) smooth(measured int64, added, now time.Time) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	elapsed := min(max(0, now.Sub(s.lastCall)), rateSettleTime)
-	if s.lastCall = now; elapsed > layerTimeout+layerCheckInterval {
+	s.lastCall = now
+	if elapsed > layerTimeout+layerCheckInterval {
 		s.resumed = now
 	}
 	switch {
@@ -160,7 +162,8 @@ func (s *usage) add(at layerPosition, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bytes[min(at.spatial, 3)][min(at.temporal, 3)] += int64(size)
-	if s.packets++; s.packets%usageHalfLife == 0 {
+	s.packets++
+	if s.packets%usageHalfLife == 0 {
 		for i := range 16 {
 			s.bytes[i/4][i%4] /= 2
 		}
@@ -174,7 +177,8 @@ func (s *usage) rateWithin(l layerLimits, rate int64) int64 {
 	var part, all int64
 	for i := range 16 {
 		n := s.bytes[i/4][i%4]
-		if all += n; !exceedsLimit(i/4, l.spatial) && !exceedsLimit(i%4, l.temporal) {
+		all += n
+		if !exceedsLimit(i/4, l.spatial) && !exceedsLimit(i%4, l.temporal) {
 			part += n
 		}
 	}

@@ -46,7 +46,8 @@ func publishLayers(t *testing.T, rs *Rooms, sizes map[string]bitstream.Size, ord
 	t.Helper()
 	p := &simulcast{t: t, rs: rs, layers: make(map[string]*layer), order: order}
 	var err error
-	if p.Claim, err = rs.Publish("r", "", ClaimConfig{}); err != nil {
+	p.Claim, err = rs.Publish("r", "", ClaimConfig{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
@@ -56,7 +57,8 @@ func publishLayers(t *testing.T, rs *Rooms, sizes map[string]bitstream.Size, ord
 	for i, rid := range order {
 		l := &layer{source: newSource(t), size: sizes[rid], seq: uint16(1000 * i), timestamp: uint32(1e6 * i)}
 		cfg := TrackConfig{Kind: "video", Codec: vp8, SSRC: uint32(i + 1), RID: rid}
-		if l.track, err = p.AddTrack(cfg, l); err != nil {
+		l.track, err = p.AddTrack(cfg, l)
+		if err != nil {
 			t.Fatal(err)
 		}
 		p.layers[rid] = l
@@ -142,7 +144,8 @@ func TestLayerBest(t *testing.T) {
 				t.Errorf("layer %s: %v frames/s, %d bit/s", got.RID, got.FPS, got.Bitrate)
 			}
 			got.FPS, got.Bitrate = 0, 0
-			if want.Codec = "VP8"; got != want {
+			want.Codec = "VP8"
+			if got != want {
 				t.Errorf("layer %d: got %+v, want %+v", i, got, want)
 			}
 		}

@@ -66,7 +66,8 @@ func (m *mixer) add(name string, codec webrtc.RTPCodecCapability) *camera {
 	c.publisher = publishCodec(m.t, m.rs, "r", name, codec, ClaimConfig{Session: "s-" + name, Identity: name, Video: true})
 	c.audioSrc = newSource(m.t)
 	var err error
-	if c.audioTrack, err = c.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, c.audioSrc); err != nil {
+	c.audioTrack, err = c.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, c.audioSrc)
+	if err != nil {
 		m.t.Fatal(err)
 	}
 	if err := c.Start(); err != nil {

@@ -21,7 +21,8 @@ func (r *room) updateOccupied() {
 	}
 	r.rooms.mu.Lock()
 	defer r.rooms.mu.Unlock()
-	if r.occupied = occupied; occupied {
+	r.occupied = occupied
+	if occupied {
 		r.rooms.occupied[r] = struct{}{}
 	} else {
 		delete(r.rooms.occupied, r)

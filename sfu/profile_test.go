@@ -60,13 +60,15 @@ func TestEarlyViewersGetActualProfile(t *testing.T) {
 	subscribe(t, rs, "r").start([kinds]sink{video: {out: onlyAnnounced, format: plays(h264.MimeType)}})
 	p := &publisher{src: newSource(t)}
 	var err error
-	if p.Claim, err = rs.Publish("r", "", ClaimConfig{}); err != nil {
+	p.Claim, err = rs.Publish("r", "", ClaimConfig{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
 	codec := h264
 	codec.SDPFmtpLine = "profile-level-id=42e01f;packetization-mode=1"
-	if p.track, err = p.AddTrack(TrackConfig{Kind: "video", Codec: codec, SSRC: 7}, p.src); err != nil {
+	p.track, err = p.AddTrack(TrackConfig{Kind: "video", Codec: codec, SSRC: 7}, p.src)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Start(); err != nil {

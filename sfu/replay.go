@@ -20,7 +20,8 @@ func (t *Track) replay(at *slot) {
 	defer t.mu.Unlock()
 	v := &t.targets[at.index]
 	v.switched, v.backlogRefused = false, false
-	if v.backlogDeferred, _ = t.recv.responsiveness(); v.backlogDeferred {
+	v.backlogDeferred, _ = t.recv.responsiveness()
+	if v.backlogDeferred {
 		return
 	}
 	if backlog := t.backlogFor(v); backlog != nil {

@@ -72,7 +72,8 @@ func (t *Track) expire(now time.Time) {
 	keep := t.newest
 	if t.kind == video {
 		key := t.cache.keyframe()
-		if r.keyframe.Store(key); key != nil {
+		r.keyframe.Store(key)
+		if key != nil {
 			keep = key.Seq
 		}
 	} else {

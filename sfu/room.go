@@ -174,7 +174,8 @@ func refreshAll(subscriptions *subscriptionSet, now time.Time) {
 	n := 0
 	for s := range subscriptions.all {
 		s.refresh(now)
-		if n++; n%refreshBatch == 0 {
+		n++
+		if n%refreshBatch == 0 {
 			runtime.Gosched()
 		}
 	}

@@ -156,7 +156,8 @@ func (r *room) voices(now time.Time) (voices []voice, publishers int) {
 		if t == nil || name == r.settings.Mix {
 			continue
 		}
-		if publishers++; !t.muted.Load() {
+		publishers++
+		if !t.muted.Load() {
 			v := &t.voice
 			voices = append(voices, voice{name, t, v.isSpeaking(at), v.isUnmeasured(), v.scoreAt(at), v.lastSpeech.Load()})
 		}

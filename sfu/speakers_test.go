@@ -39,13 +39,15 @@ func speech(rng *rand.Rand, level int, background sound) sound {
 	left, voiced := 0, false
 	return func(n int) int {
 		if left == 0 {
-			if voiced = !voiced; voiced {
+			voiced = !voiced
+			if voiced {
 				left = 6 + rng.IntN(10)
 			} else {
 				left = 2 + rng.IntN(9)
 			}
 		}
-		if left--; voiced {
+		left--
+		if voiced {
 			return level - 4 + rng.IntN(9)
 		}
 		return background(n)

@@ -116,7 +116,8 @@ func (s *Subscription) moveAudio(t *Track, now time.Time) {
 		mode = switchAtOnset
 	}
 	before := a.track
-	if a.move(t, mode, s.room.rooms, now); s.budget == nil || a.track == before {
+	a.move(t, mode, s.room.rooms, now)
+	if s.budget == nil || a.track == before {
 		return
 	}
 	s.budget.onAudioChanged()

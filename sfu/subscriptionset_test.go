@@ -22,7 +22,8 @@ func TestSubscriptionSet(t *testing.T) {
 			if i < 0 {
 				t.Fatal("got a subscription twice, or after its removal")
 			}
-			if unvisited = slices.Delete(unvisited, i, i+1); rng.IntN(4) == 0 {
+			unvisited = slices.Delete(unvisited, i, i+1)
+			if rng.IntN(4) == 0 {
 				set.remove(s)
 				want = slices.DeleteFunc(want, func(o *Subscription) bool { return o == s })
 			}

@@ -33,11 +33,13 @@ func TestSVC(t *testing.T) {
 		rs := newRooms(t, Config{})
 		p := &publisher{src: newSource(t)}
 		var err error
-		if p.Claim, err = rs.Publish("r", "", ClaimConfig{}); err != nil {
+		p.Claim, err = rs.Publish("r", "", ClaimConfig{})
+		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(p.Close)
-		if p.track, err = p.AddTrack(TrackConfig{Kind: "video", Codec: vp9, SSRC: 7}, p.src); err != nil {
+		p.track, err = p.AddTrack(TrackConfig{Kind: "video", Codec: vp9, SSRC: 7}, p.src)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if err := p.Start(); err != nil {

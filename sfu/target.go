@@ -78,7 +78,8 @@ func (t *Track) hasFreshKeyframe(now time.Time) bool {
 // nil and has the feedback loop try again. The track's lock must be held.
 func (t *Track) backlogFor(v *target) []*egress.Packet {
 	refused := !v.switched && !t.takeBacklog()
-	if v.backlogDeferred, v.backlogRefused = refused, refused; !refused {
+	v.backlogDeferred, v.backlogRefused = refused, refused
+	if !refused {
 		return t.cache.share()
 	}
 	if !t.backlogsRefused.Swap(true) {

@@ -244,7 +244,8 @@ func (t *trackTiming) decayCorrection(at time.Duration) {
 func (t *trackTiming) clock(now time.Time) (uint32, bool) {
 	t.claim.mu.Lock()
 	defer t.claim.mu.Unlock()
-	if t = t.reference(); !t.valid {
+	t = t.reference()
+	if !t.valid {
 		return 0, false
 	}
 	at := now.Sub(t.claim.epoch)

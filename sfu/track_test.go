@@ -20,11 +20,13 @@ func newLiveTrack(t *testing.T, cfg TrackConfig) (*Rooms, *publisher, *viewer) {
 	rs := newRooms(t, Config{})
 	p := &publisher{src: newSource(t)}
 	var err error
-	if p.Claim, err = rs.Publish("r", "", ClaimConfig{}); err != nil {
+	p.Claim, err = rs.Publish("r", "", ClaimConfig{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
-	if p.track, err = p.AddTrack(cfg, p.src); err != nil {
+	p.track, err = p.AddTrack(cfg, p.src)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Start(); err != nil {
@@ -280,7 +282,8 @@ func TestFeedback(t *testing.T) {
 			p.track.RequestKeyframe()
 		}
 		synctest.Wait()
-		if sent = p.src.sent(); len(sent) != 2 {
+		sent = p.src.sent()
+		if len(sent) != 2 {
 			t.Fatalf("got %v for 50 keyframe requests, want one PLI", sent[1:])
 		}
 		if _, ok := sent[1].(*rtcp.PictureLossIndication); !ok {

@@ -7,7 +7,8 @@ type viewerCounts map[string]int
 func (a viewerCounts) add(s *Subscription) { a[s.name]++ }
 
 func (a viewerCounts) remove(s *Subscription) {
-	if a[s.name]--; a[s.name] == 0 {
+	a[s.name]--
+	if a[s.name] == 0 {
 		delete(a, s.name)
 	}
 }

@@ -73,7 +73,8 @@ func (v *voiceMeter) observe(p *egress.Packet, clockRate uint32, at time.Duratio
 			v.measured.Store(true)
 		}
 		floor := v.trackFloor(loudness, at, first)
-		if active = loudness >= min(max(floor+speechMargin, minSpeech), steadySpeech); active {
+		active = loudness >= min(max(floor+speechMargin, minSpeech), steadySpeech)
+		if active {
 			excess = max(0, loudness-max(floor, minSpeech-speechMargin))
 		}
 	}
@@ -88,7 +89,8 @@ func (v *voiceMeter) observe(p *egress.Packet, clockRate uint32, at time.Duratio
 	if v.credit == 0 {
 		v.runFrom = p.Seq
 	}
-	if v.credit = min(v.credit+length, maxCredit); v.credit < onsetTime {
+	v.credit = min(v.credit+length, maxCredit)
+	if v.credit < onsetTime {
 		return first
 	}
 	begins := !v.isSpeaking(at)

@@ -66,7 +66,8 @@ func TestOnlyMediaIsReachable(t *testing.T) {
 				c.send(indication(t, to, "GET / HTTP/1.0"))
 				c.send(channelData(0x4000, "GET / HTTP/1.0"))
 				data += 2
-				if i += 3; c != good { // forged requests are not checked for a response
+				i += 3
+				if c != good { // forged requests are not checked for a response
 					continue
 				}
 				want := stun.ErrorCode(403)

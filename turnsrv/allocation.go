@@ -115,7 +115,8 @@ func (a *allocation) peer(address netip.AddrPort) *peer {
 		return nil
 	}
 	a.mu.Lock()
-	if ended = a.ended; !ended {
+	ended = a.ended
+	if !ended {
 		a.peers[address] = p
 	}
 	a.mu.Unlock()

@@ -315,7 +315,8 @@ func (sc *streamConn) closeRaw() error {
 // Close closes the connection and stops writeLoop.
 func (sc *streamConn) Close() error {
 	sc.mu.Lock()
-	if sc.closing = true; !sc.ended {
+	sc.closing = true
+	if !sc.ended {
 		sc.ended = true
 		close(sc.wake)
 	}

@@ -109,7 +109,8 @@ func start(tb testing.TB, options ...func(*turnsrv.Config)) *node {
 	for _, o := range options {
 		o(&cfg)
 	}
-	if n.Server, err = turnsrv.New(cfg); err != nil {
+	n.Server, err = turnsrv.New(cfg)
+	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() {

@@ -52,7 +52,8 @@ func newPrefixLimiter(perPrefix, total int) *prefixLimiter {
 
 // allow reports whether one more response may be sent to from's /24 or /56.
 func (l *prefixLimiter) allow(from netip.Addr, now time.Duration) bool {
-	if from = from.Unmap(); from.IsLoopback() || l.prefixCost == 0 {
+	from = from.Unmap()
+	if from.IsLoopback() || l.prefixCost == 0 {
 		return true
 	}
 	bits := 24

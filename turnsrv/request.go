@@ -49,7 +49,8 @@ func (pc *packetConn) authenticate(username, _ string, _ net.Addr) ([]byte, bool
 		r.key = a.key
 		return r.key, true
 	}
-	if r.key = pc.server.keyOf(username); r.key == nil {
+	r.key = pc.server.keyOf(username)
+	if r.key == nil {
 		pc.refuse(stun.CodeUnauthorized, RefusedLogin)
 		return nil, false
 	}
@@ -200,7 +201,8 @@ func (pc *packetConn) events() turn.EventHandler {
 	}
 	return turn.EventHandler{
 		OnAuth: func(_, _ net.Addr, _, _, _, _ string, valid bool) {
-			if pc.request.verified = valid; !valid {
+			pc.request.verified = valid
+			if !valid {
 				pc.refuse(stun.CodeUnauthorized, RefusedLogin)
 			}
 		},

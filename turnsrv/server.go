@@ -157,7 +157,8 @@ type account struct {
 
 func accountOf(l login, from netip.Addr) account {
 	a := account{session: l.subject}
-	if from = from.Unmap(); !l.hasSession() && !from.IsLoopback() {
+	from = from.Unmap()
+	if !l.hasSession() && !from.IsLoopback() {
 		a.address = from
 	}
 	return a
@@ -211,7 +212,8 @@ func (s *Server) release(a *allocation) {
 
 // decrement decrements counts[key] and deletes the entry at zero.
 func decrement[K comparable](counts map[K]int, key K) {
-	if counts[key]--; counts[key] <= 0 {
+	counts[key]--
+	if counts[key] <= 0 {
 		delete(counts, key)
 	}
 }

@@ -18,7 +18,8 @@ func newTargets(own, others []netip.AddrPort) *targets {
 	t := &targets{own: map[netip.AddrPort]bool{}, others: map[netip.AddrPort]bool{}, hosts: map[netip.Addr]bool{}}
 	local := false
 	for _, a := range own {
-		if a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port()); a.Port() == 0 || a.Addr().IsUnspecified() || a.Addr().IsMulticast() {
+		a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
+		if a.Port() == 0 || a.Addr().IsUnspecified() || a.Addr().IsMulticast() {
 			continue
 		}
 		t.own[a], t.hosts[a.Addr()] = true, true

@@ -114,10 +114,12 @@ func (v *viewer) selection(req *layerRequest) (want sfu.Selection, err error) {
 		RID:      cmp.Or(req.RID, req.EncodingID),
 		MaxWidth: int(req.MaxWidth), MaxHeight: int(req.MaxHeight),
 	}
-	if want.Spatial, err = limitOf("spatialLayerId", req.SpatialLayerID, req.MaxSpatialLayer); err != nil {
+	want.Spatial, err = limitOf("spatialLayerId", req.SpatialLayerID, req.MaxSpatialLayer)
+	if err != nil {
 		return want, err
 	}
-	if want.Temporal, err = limitOf("temporalLayerId", req.TemporalLayerID, req.MaxTemporalLayer); err != nil {
+	want.Temporal, err = limitOf("temporalLayerId", req.TemporalLayerID, req.MaxTemporalLayer)
+	if err != nil {
 		return want, err
 	}
 	media := v.video

@@ -107,10 +107,12 @@ func TestLayersAreLookedUpForReadersOnly(t *testing.T) {
 		add("l")
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		if got = read(); !strings.Contains(got, `"rid":"l"`) {
+		got = read()
+		if !strings.Contains(got, `"rid":"l"`) {
 			t.Errorf("the reader got %q, want the layer l", got)
 		}
-		if got = stream(t, v, `["layers"]`)(); !strings.Contains(got, `"rid":"l"`) {
+		got = stream(t, v, `["layers"]`)()
+		if !strings.Contains(got, `"rid":"l"`) {
 			t.Errorf("another reader got %q, want the layer l", got)
 		}
 	})

@@ -121,7 +121,8 @@ func publish(t *testing.T, base string) *publisher {
 	}
 	client := whip.Client{URL: base + "/whip"}
 	var err error
-	if p.ClientSession, err = client.Publish(t.Context(), pc); err != nil {
+	p.ClientSession, err = client.Publish(t.Context(), pc)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -192,7 +193,8 @@ func play(t *testing.T, base string) *viewer {
 	}
 	client := whep.Client{URL: base + "/whep"}
 	var err error
-	if v.ClientSession, err = client.Play(t.Context(), v.pc); err != nil {
+	v.ClientSession, err = client.Play(t.Context(), v.pc)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return v

@@ -25,7 +25,8 @@ func TestRowsCompareRoundByRound(t *testing.T) {
 	if r.Ours != 5 || r.Naive != 15 || math.Abs(r.Ratio-0.3) > 1e-9 || r.Lowest != 0.2 || r.Highest != 0.4 || !r.Met {
 		t.Errorf("got %+v, want 5 and 15, 0.3x of 0.2 to 0.4, met", r)
 	}
-	if r = list[1]; r.Ratio != 0 || !r.Met {
+	r = list[1]
+	if r.Ratio != 0 || !r.Met {
 		t.Errorf("no loss on either side: got %+v, want no ratio, and met", r)
 	}
 }

@@ -105,7 +105,8 @@ func sendFloor(ctx context.Context, to []unix.RawSockaddrInet4, window time.Dura
 	}
 	defer func() { err = errors.Join(err, unix.Close(s.fd)) }()
 	var n int
-	if r.PacedNanos, n, err = s.run(ctx, window, true); err != nil {
+	r.PacedNanos, n, err = s.run(ctx, window, true)
+	if err != nil {
 		return r, err
 	}
 	r.Packets += n

@@ -45,7 +45,8 @@ func (b *benchmark) measureLimit(ctx context.Context) ([]result, error) {
 		var err error
 		each := max(1, working/workingRooms)
 		l := load{plain: true, viewers: []int{each}, ramp: float64(each) / workingRamp}
-		if spread.Figures, raw, err = generateRooms(ctx, b.generator, srv, b.options, workingRooms, l, b.options.window); err != nil {
+		spread.Figures, raw, err = generateRooms(ctx, b.generator, srv, b.options, workingRooms, l, b.options.window)
+		if err != nil {
 			return err
 		}
 		spread.Report, err = json.Marshal(raw)

@@ -57,7 +57,8 @@ func run(ctx context.Context, o options, out, progress io.Writer) (met bool, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	b := &benchmark{options: o, builder: builder{root: root, base: o.base, dir: work}, work: work, progress: progress}
-	if b.generator, err = b.builder.program(ctx, sluice, false); err != nil {
+	b.generator, err = b.builder.program(ctx, sluice, false)
+	if err != nil {
 		return false, err
 	}
 	r := &report{Machine: describe(ctx, root), Started: time.Now().UTC().Truncate(time.Second), Window: o.window.Seconds(), Rounds: o.rounds, Base: o.base}

@@ -108,7 +108,8 @@ func parseAuthority(text []byte) (*Authority, error) {
 		a.Cluster = name
 		return a, nil
 	}
-	if a.Cluster, _, err = namesOf(a.cert); err != nil {
+	a.Cluster, _, err = namesOf(a.cert)
+	if err != nil {
 		return nil, fmt.Errorf("not a cluster CA (sluice cluster init creates one): %w", err)
 	}
 	return a, nil
@@ -118,7 +119,8 @@ func parseAuthority(text []byte) (*Authority, error) {
 func parsePEM(text []byte) (trusted []*x509.Certificate, key crypto.Signer, err error) {
 	for {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			break
 		}
 		switch {

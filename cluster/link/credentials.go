@@ -40,7 +40,8 @@ func newCredentials(node string, cert tls.Certificate, trusted []*x509.Certifica
 	chain := make([]*x509.Certificate, len(cert.Certificate))
 	for i, der := range cert.Certificate {
 		var err error
-		if chain[i], err = x509.ParseCertificate(der); err != nil {
+		chain[i], err = x509.ParseCertificate(der)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -55,7 +55,8 @@ func readHello(r io.Reader) (hello, error) {
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return h, err
 	}
-	if h.proto = Protocol(size[0]); h.proto.alpn() == "" {
+	h.proto = Protocol(size[0])
+	if h.proto.alpn() == "" {
 		return h, fmt.Errorf("unsupported protocol %d", h.proto)
 	}
 	for _, name := range []*string{&h.from, &h.to} {
@@ -72,7 +73,8 @@ func readHello(r io.Reader) (hello, error) {
 		if _, err := io.ReadFull(r, text); err != nil {
 			return h, err
 		}
-		if *name = string(text); !isValidName(*name) {
+		*name = string(text)
+		if !isValidName(*name) {
 			return h, errors.New("invalid node name")
 		}
 	}

@@ -124,7 +124,8 @@ func LoadIdentity(cfg IdentityConfig) (*Identity, error) {
 	}
 	id.warnIfWorldReadable(id.files[len(id.files)-1]) // the last file holds the key
 	id.stamp, id.lastRefresh = stampOf(id.files), time.Now()
-	if id.current, err = id.load(); err != nil {
+	id.current, err = id.load()
+	if err != nil {
 		return nil, err
 	}
 	return id, nil
@@ -234,7 +235,8 @@ func (c *IdentityConfig) issueLocal() (*credentials, error) {
 		return nil, fmt.Errorf("cluster-ca: %s: %w", c.CA, err)
 	}
 	creds.issuer, creds.renewAt = authority, time.Now().Add(lifetime/3)
-	if creds.issuedLifetime = joinedCertLifetime; c.lifetime != 0 {
+	creds.issuedLifetime = joinedCertLifetime
+	if c.lifetime != 0 {
 		creds.issuedLifetime = c.lifetime
 	}
 	return creds, nil

@@ -212,7 +212,8 @@ func TestRefusalIsExplained(t *testing.T) {
 		network := memnet.New(0).Outside()
 		var ports [2]*link.Port
 		for i, id := range []*link.Identity{expiring, member(t, ca, "b")} {
-			if ports[i], err = link.ListenOn(network, "127.0.0.1:0", id, slog.New(slog.DiscardHandler)); err != nil {
+			ports[i], err = link.ListenOn(network, "127.0.0.1:0", id, slog.New(slog.DiscardHandler))
+			if err != nil {
 				t.Fatal(err)
 			}
 			defer ports[i].Close()

@@ -197,7 +197,8 @@ func (x *exchange) roundTrip() {
 	}
 	defer resp.Body.Close()
 	x.status, x.reply = resp.StatusCode, resp.Header.Clone()
-	if x.text, err = io.ReadAll(resp.Body); err != nil {
+	x.text, err = io.ReadAll(resp.Body)
+	if err != nil {
 		x.quit = true
 	}
 }

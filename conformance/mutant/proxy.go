@@ -56,11 +56,13 @@ func Start(ctx context.Context, backend, fault string) (*Proxy, error) {
 		sessions:  map[string]*session{},
 		aliases:   map[string]string{},
 	}
-	if p.relay, err = startRelay(p, (*leg).pass); err != nil {
+	p.relay, err = startRelay(p, (*leg).pass)
+	if err != nil {
 		_ = listener.Close() // the first error is returned
 		return nil, err
 	}
-	if p.turn, err = startRelay(p, (*leg).passTURN); err != nil {
+	p.turn, err = startRelay(p, (*leg).passTURN)
+	if err != nil {
 		_ = listener.Close() // as above
 		p.relay.close()
 		return nil, err
@@ -105,7 +107,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			p.stream(x, resp.Body)
 			return
 		}
-		if x.text, err = io.ReadAll(resp.Body); err != nil {
+		x.text, err = io.ReadAll(resp.Body)
+		if err != nil {
 			abort()
 		}
 	}
@@ -145,7 +148,8 @@ func (p *Proxy) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 		if deeper {
 			x.urlKind = subresource
 		}
-		if x.session = p.sessions["/s/"+id]; x.session != nil {
+		x.session = p.sessions["/s/"+id]
+		if x.session != nil {
 			x.protocol = x.session.protocol
 		}
 	}

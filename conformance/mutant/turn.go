@@ -57,7 +57,8 @@ func (l *leg) passTURN(d *datagram) {
 		return
 	}
 	r := &turnReply{Message: m, request: l.request.Load()}
-	if fault(r); !r.lost {
+	fault(r)
+	if !r.lost {
 		l.toClient(r.Raw)
 	}
 }

@@ -124,7 +124,8 @@ func (p prometheus) checkVariables(d dashboard) {
 		m := regexp.MustCompile(`^label_values\((.*), (\w+)\)$`).FindStringSubmatch(v.Query)
 		for job, namespace := range jobs {
 			var values []string
-			if p.get("label/"+m[2]+"/values?match[]="+url.QueryEscape(fillVariables(m[1], job, namespace)), &values); len(values) == 0 {
+			p.get("label/"+m[2]+"/values?match[]="+url.QueryEscape(fillVariables(m[1], job, namespace)), &values)
+			if len(values) == 0 {
 				p.t.Errorf("the variable %s has no values for the job %s", v.Name, job)
 			}
 		}

@@ -63,7 +63,8 @@ func (b *Budget) Join() *Member {
 // Leave removes a session. The others get its share at the next Step.
 func (b *Budget) Leave(m *Member) {
 	b.members = slices.DeleteFunc(b.members, func(o *Member) bool { return o == m })
-	if b.stale = true; b.probing == m {
+	b.stale = true
+	if b.probing == m {
 		b.probing = nil
 	}
 }
@@ -225,7 +226,8 @@ func (b *Budget) continueProbing(in *Input) (changed bool) {
 		}
 		b.setKnown(max(rate, sending+b.audio), in.Now, result == queued)
 	}
-	if changed = b.divide(in.Now, limit{}); changed {
+	changed = b.divide(in.Now, limit{})
+	if changed {
 		raised, _ := b.videoRates()
 		b.trial.begin(in.Now, max(b.known, b.proven), sending, raised, b.audio)
 		p.pause(in.Now, 0)

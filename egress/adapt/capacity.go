@@ -86,13 +86,15 @@ func (b *Budget) down(now time.Duration) (changed bool) {
 		return false
 	}
 	found := b.alarm
-	if b.alarm = (alarm{}); sending == 0 {
+	b.alarm = (alarm{})
+	if sending == 0 {
 		return false
 	}
 	if b.fullLast == 0 || now-max(b.fullLast, b.settled) > pauseAfter {
 		b.full = now
 	}
-	if b.fullLast = now; now-b.full >= drainAfter && found.overflow {
+	b.fullLast = now
+	if now-b.full >= drainAfter && found.overflow {
 		carried = min(carried, percent(sending, drainRate))
 	}
 	// A full link delays and drops audio in the same proportion as video.

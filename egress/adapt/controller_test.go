@@ -60,7 +60,8 @@ func TestFailedTrialsBackOff(t *testing.T) {
 			in.Loss = 600
 		}
 		before := at
-		if at = c.Step(&in).Position(rungs); at < before {
+		at = c.Step(&in).Position(rungs)
+		if at < before {
 			tries = append(tries, second)
 		}
 	}

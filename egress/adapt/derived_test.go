@@ -26,10 +26,12 @@ func (w *simulation) derive(rid string, layer, kbps int) (stop func()) {
 	from, edit, n := time.Since(w.epoch), e.Edit, 0
 	e.Late = 30*ms + time.Duration(layer+5)*37*time.Microsecond
 	e.Edit = func(at time.Duration, f *recordingtest.Frame) {
-		if f.Data = nil; at < from {
+		f.Data = nil
+		if at < from {
 			return
 		}
-		if edit(at, f); n%300 != 0 && n%60 == 0 { // make the keyframe an ordinary frame
+		edit(at, f)
+		if n%300 != 0 && n%60 == 0 { // make the keyframe an ordinary frame
 			f.Data = f.Data[len(f.Data)*4/5:]
 			f.Data[0] |= 1
 		}
@@ -62,7 +64,8 @@ func TestPausedViewerTakesNewLayer(t *testing.T) {
 	for phase := range time.Duration(4) {
 		simulate(t, plain(), func(w *simulation) {
 			v := w.addViewer(constrained(500))
-			if v.watch(10*second + phase*1100*ms); !v.reception().Paused {
+			v.watch(10*second + phase*1100*ms)
+			if !v.reception().Paused {
 				w.Fatalf("got %+v, want a pause", v.reception())
 			}
 			w.derive("t180", low, 200)

@@ -27,7 +27,8 @@ func (b *Budget) divide(now time.Duration, found limit) (changed bool) {
 		if found.cause != "" {
 			m.at = max(m.at, m.position())
 		}
-		if spare -= rateAt(m.ladder, m.at); m.at != m.position() && m.at < len(m.ladder) {
+		spare -= rateAt(m.ladder, m.at)
+		if m.at != m.position() && m.at < len(m.ladder) {
 			moved++
 		}
 	}
@@ -75,7 +76,8 @@ type division struct {
 func (b *Budget) assign(available int64, full bool) {
 	d := division{b.members, available, available - available*100/headroom, full}
 	for _, m := range b.members {
-		if m.at = len(m.ladder); m.pinned {
+		m.at = len(m.ladder)
+		if m.pinned {
 			m.at = 0
 			d.left -= rateAt(m.ladder, 0)
 		}

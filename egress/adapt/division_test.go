@@ -78,7 +78,8 @@ func TestDivisionProperties(t *testing.T) {
 				}
 			}
 		}
-		if b.divide(0, limit{}); !slices.Equal(ratesOf(b), rates) {
+		b.divide(0, limit{})
+		if !slices.Equal(ratesOf(b), rates) {
 			t.Fatalf("seed %d: %v became %v", seed, rates, ratesOf(b))
 		}
 	}

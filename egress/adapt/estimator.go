@@ -132,14 +132,16 @@ func (e *estimator) detectQueue(delay time.Duration, first count, sending int64)
 // queueing them. Unlike a loss burst, that shows in nearly every report.
 func (e *estimator) detectLoss(t *Transport) (found limit) {
 	e.queued = e.queued || e.queue >= 2*standingQueue
-	if e.reports++; t.Lost > 0 {
+	e.reports++
+	if t.Lost > 0 {
 		e.losing++
 	}
 	w := e.total.since(e.second)
 	if w.at < time.Second || w.packets+w.lost < 80 && w.at < 3*time.Second {
 		return found
 	}
-	switch e.acknowledged = w.rate(); {
+	e.acknowledged = w.rate()
+	switch {
 	case w.loss() >= policerLoss && w.lost >= 25 && 3*e.losing >= 2*e.reports:
 		found = limit{w.rate(), Loss, true}
 	case !e.queued:

@@ -188,7 +188,8 @@ func TestTemporalLayersDropBeforePause(t *testing.T) {
 	e := gatewaytest.FakeEncoder("", middle, 500)
 	encode, n := e.Edit, 0
 	e.Edit = func(at time.Duration, f *recordingtest.Frame) { // every other frame is of temporal layer 1
-		if encode(at, f); f.Data[0]&1 == 0 {
+		encode(at, f)
+		if f.Data[0]&1 == 0 {
 			n = 0
 		}
 		layer := byte(n%2)<<6 | 0x20
@@ -222,7 +223,8 @@ func TestPublisherIgnoresKeyframeRequests(t *testing.T) {
 		v := w.addViewer(constrained(5000))
 		v.watch(3700 * ms)
 		audioPackets := v.audioPackets.Load()
-		if w.want("down", v.watchOver(constrained(800), 10*second), 2500*ms, 2500*ms, high, middle); v.audioPackets.Load()-audioPackets < 470 {
+		w.want("down", v.watchOver(constrained(800), 10*second), 2500*ms, 2500*ms, high, middle)
+		if v.audioPackets.Load()-audioPackets < 470 {
 			w.Errorf("%d of 500 packets of audio", v.audioPackets.Load()-audioPackets)
 		}
 	})
@@ -276,7 +278,8 @@ func TestSelectionAndSizeHint(t *testing.T) {
 		must(0, v.Select(sfu.Selection{}))
 		v.watch(4 * second)
 		w.want("automatic again", v.watch(5*second), second, 300*ms, low)
-		if v.Close(); w.rooms.Stats().Lowered != 0 {
+		v.Close()
+		if w.rooms.Stats().Lowered != 0 {
 			w.Errorf("got %+v", w.rooms.Stats())
 		}
 	})

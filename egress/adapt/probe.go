@@ -77,7 +77,8 @@ func (p *prober) observe(in *Input) outcome {
 		p.proven = rate
 		return queued
 	}
-	if p.proven = max(p.proven, min(rate, p.probe.Rate)); rate < percent(p.target, 75) {
+	p.proven = max(p.proven, min(rate, p.probe.Rate))
+	if rate < percent(p.target, 75) {
 		return failed
 	}
 	return passed

@@ -27,7 +27,8 @@ func TestPauseEndsOnStaticScreen(t *testing.T) {
 				encode, n, answered := e.Edit, 0, int64(0)
 				e.Edit = func(at time.Duration, f *recordingtest.Frame) {
 					f.Data = nil
-					if n++; !still.Load() || n%c.every == 0 || e.Requests.Load() > answered {
+					n++
+					if !still.Load() || n%c.every == 0 || e.Requests.Load() > answered {
 						answered = e.Requests.Load()
 						encode(at, f)
 					}
@@ -36,7 +37,8 @@ func TestPauseEndsOnStaticScreen(t *testing.T) {
 			simulate(t, c.encoders, func(w *simulation) {
 				v := w.addViewer(constrained(5000))
 				v.watch(3 * second)
-				if v.watchOver(constrained(100), 8*second); !v.reception().Paused {
+				v.watchOver(constrained(100), 8*second)
+				if !v.reception().Paused {
 					w.Fatalf("got %+v", v.reception())
 				}
 				still.Store(true)
@@ -58,7 +60,8 @@ func TestMuteWhileAwaitingKeyframe(t *testing.T) {
 		}
 		v := w.addViewer(constrained(5000))
 		v.watch(3800 * ms)
-		if v.watchOver(constrained(800), 1200*ms); w.rooms.Stats().Lowered != 1 || v.reception().RID != "h" {
+		v.watchOver(constrained(800), 1200*ms)
+		if w.rooms.Stats().Lowered != 1 || v.reception().RID != "h" {
 			w.Fatalf("got %+v and %+v", v.reception(), w.rooms.Stats())
 		}
 		must(w.rooms.Mute("demo", "main", sfu.Muted{Video: true}))

@@ -69,7 +69,8 @@ type actor int64
 const script actor = 0
 
 func (w *simulation) newActor() actor {
-	if w.actors++; w.actors >= actor(time.Microsecond) {
+	w.actors++
+	if w.actors >= actor(time.Microsecond) {
 		w.Fatal("too many actors")
 	}
 	return w.actors
@@ -282,8 +283,10 @@ func (v *viewer) receive(b []byte) {
 		return // RTCP
 	}
 	p := new(rtp.Packet)
-	if must(0, p.Unmarshal(must(v.decrypter.DecryptRTP(b[:0], b, nil)))); p.SSRC == audioSSRC {
-		if v.audioPackets.Add(1); v.onAudio != nil {
+	must(0, p.Unmarshal(must(v.decrypter.DecryptRTP(b[:0], b, nil))))
+	if p.SSRC == audioSSRC {
+		v.audioPackets.Add(1)
+		if v.onAudio != nil {
 			v.onAudio()
 		}
 		return

@@ -58,7 +58,8 @@ func (o *Outbox) Dead(after string, limit int) (deadLetters []DeadLetter, more b
 			}
 			c := inner.Cursor()
 			for k, v := c.Seek(firstAfter(endpoint, after)); k != nil; k, v = c.Next() {
-				if more = len(deadLetters) == limit || size > maxPage; more {
+				more = len(deadLetters) == limit || size > maxPage
+				if more {
 					return nil
 				}
 				size += len(v)

@@ -174,7 +174,8 @@ func (e *endpoint) finish(j job, o outcome, now time.Time) (final bool, tries in
 	case rejected:
 		q.tries++
 		tries = q.tries
-		if final = tries >= e.cfg.Tries; !final {
+		final = tries >= e.cfg.Tries
+		if !final {
 			q.due = now.Add(max(retry.Backoff(e.cfg.MinWait, e.cfg.MaxWait, q.tries), o.wait))
 		}
 	case unavailable:

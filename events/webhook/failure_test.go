@@ -161,7 +161,8 @@ func TestEndlessResponse(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for {
 			n, err := w.Write(make([]byte, 4096))
-			if sent.Add(int64(n)); err != nil {
+			sent.Add(int64(n))
+			if err != nil {
 				return
 			}
 		}

@@ -176,7 +176,8 @@ func TestFloodLeavesTheReserve(t *testing.T) {
 	o := open(t, cfg)
 	o.Put(event("quiet", 1))
 	for n := 1; n <= 300; n++ {
-		if o.Put(paddedEvent("loud", n, 40<<10)); n%20 == 0 {
+		o.Put(paddedEvent("loud", n, 40<<10))
+		if n%20 == 0 {
 			syncOutbox(t, o)
 		}
 	}

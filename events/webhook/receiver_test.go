@@ -73,7 +73,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	g := receivedRequest{req.Header.Get("webhook-id"), e, data.N, time.Now()}
 	r.mu.Lock()
-	if r.inFlight[e.Room]++; r.inFlight[e.Room] > 1 && !r.overlap {
+	r.inFlight[e.Room]++
+	if r.inFlight[e.Room] > 1 && !r.overlap {
 		r.t.Errorf("%s: two events are in flight", e.Room)
 	}
 	respond, secret := r.respond, r.secret

@@ -87,7 +87,8 @@ func TestSecretsPerEndpoint(t *testing.T) {
 	nextShared().signedOnlyBy(t, secretTwo)
 	nextOwn().signedOnlyBy(t, secretOne)
 
-	if cfg.Secrets = nil; cfg.Validate() == nil {
+	cfg.Secrets = nil
+	if cfg.Validate() == nil {
 		t.Error("an endpoint without a secret is accepted")
 	}
 }

@@ -78,7 +78,8 @@ func (o *Outbox) encode(batch []*queuedEvent) []*queuedEvent {
 	for _, e := range batch {
 		if e.body == nil && !e.invalid {
 			var err error
-			if e.body, err = marshalBody(e.Event); err != nil {
+			e.body, err = marshalBody(e.Event)
+			if err != nil {
 				e.invalid = true
 				o.writer.Lose(1, err.Error())
 			}

@@ -121,7 +121,8 @@ func (k *Keeper) register(ctx context.Context) error {
 		if _, err := k.cfg.Store.Add(ctx, k.storeKey(kindAccount, ""), text, time.Time{}); err != nil {
 			return fmt.Errorf("store the account key: %w", err)
 		}
-		if key = k.accountKey(); key == nil {
+		key = k.accountKey()
+		if key == nil {
 			return errors.New("the account key is not in the store yet")
 		}
 	}

@@ -118,7 +118,8 @@ func (k *Keeper) pollRenewal(ctx context.Context, domain string) {
 		wait = cmp.Or(wait, pollAfterError)
 		k.cfg.Log.Warn("renewal information not received", "domain", domain, "err", err)
 	case !early.Equal(r.early):
-		if r.early = early; !early.IsZero() {
+		r.early = early
+		if !early.IsZero() {
 			k.cfg.Log.Warn("the authority asks for early renewal", "domain", domain, "at", early, "explanation", info.ExplanationURL)
 		}
 	}
@@ -132,7 +133,10 @@ func (k *Keeper) pollRenewal(ctx context.Context, domain string) {
 func (r *renewal) countUrgent(now time.Time) {
 	if r.early.IsZero() || r.early.After(now.Add(time.Hour)) {
 		r.urgent = 0
-	} else if r.urgent++; r.urgent > 1 {
+		return
+	}
+	r.urgent++
+	if r.urgent > 1 {
 		r.notBefore = now.Add(backoffAfter(r.urgent - 1))
 	}
 }

@@ -67,7 +67,8 @@ func newScripted(t *testing.T, info reply, refusals ...reply) *scriptedKeeper {
 				out.body = `{"renewalInfo":"` + base + `/info/",` + out.body[1:]
 			}
 		case r.URL.Path == "/order":
-			if out = problem(http.StatusBadRequest, "malformed", ""); len(s.replaces) < len(refusals) {
+			out = problem(http.StatusBadRequest, "malformed", "")
+			if len(s.replaces) < len(refusals) {
 				out = refusals[len(s.replaces)]
 			}
 			s.replaces = append(s.replaces, replacesOf(t, r))

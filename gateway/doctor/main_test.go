@@ -171,7 +171,8 @@ func (a *authority) issue(t *testing.T, name string, change func(*x509.Certifica
 		t.Fatal(err)
 	}
 	if a.cert == nil {
-		if a.cert, err = x509.ParseCertificate(der); err != nil {
+		a.cert, err = x509.ParseCertificate(der)
+		if err != nil {
 			t.Fatal(err)
 		}
 		a.key = private

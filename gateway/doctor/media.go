@@ -160,7 +160,8 @@ func (v *remoteCheck) roundTrip(ctx context.Context, servers []Server) Result {
 	if err != nil {
 		return unjudged("", "cannot create an audio track: %v", err)
 	}
-	if out.session, err = (&whip.Client{URL: v.whip, Token: v.target.Token, HTTP: v.clientLimitedTo(servers), Trickle: true}).Publish(ctx, out.pc); err != nil {
+	out.session, err = (&whip.Client{URL: v.whip, Token: v.target.Token, HTTP: v.clientLimitedTo(servers), Trickle: true}).Publish(ctx, out.pc)
+	if err != nil {
 		return v.mediaRefused("publish", err)
 	}
 	select {

@@ -52,7 +52,8 @@ func (v *remoteCheck) roomWarnings(ctx context.Context) []Result {
 				results = append(results, warning("change its settings with PATCH /v1/rooms/"+url.PathEscape(room.Name), "%s", text).withTarget(room.Name))
 			}
 		}
-		if cursor = page.Next; cursor == "" {
+		cursor = page.Next
+		if cursor == "" {
 			return results
 		}
 	}

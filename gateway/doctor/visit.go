@@ -98,7 +98,8 @@ func (v *remoteCheck) resolveEndpoints() error {
 		return nil
 	}
 	base, room, name := strings.TrimRight(u.Scheme+"://"+u.Host+u.Path, "/"), v.target.Room, "doctor-"+strings.ToLower(rand.Text()[:8])
-	if v.ownRoom = room == ""; v.ownRoom {
+	v.ownRoom = room == ""
+	if v.ownRoom {
 		room = name
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
@@ -132,7 +133,8 @@ func (v *remoteCheck) checkReachable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var err error
-	if v.addresses, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil || len(v.addresses) == 0 {
+	v.addresses, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil || len(v.addresses) == 0 {
 		v.report.add("name", began, fault(fmt.Sprintf("create an A or AAAA record with the address of the server; dig %s shows the current records", host),
 			"%s has no address: %v", host, err))
 		return false

@@ -52,10 +52,12 @@ func (s *Site) try(family Families) (b Behaviour, err error) {
 	}
 	p := &prober{site: s}
 	defer func() { err = errors.Join(err, p.close()) }()
-	if b.TCP443, err = p.tcp(netip.AddrPortFrom(home, 443)); err != nil {
+	b.TCP443, err = p.tcp(netip.AddrPortFrom(home, 443))
+	if err != nil {
 		return b, err
 	}
-	if b.TCP8080, err = p.tcp(netip.AddrPortFrom(home, 8080)); err != nil {
+	b.TCP8080, err = p.tcp(netip.AddrPortFrom(home, 8080))
+	if err != nil {
 		return b, err
 	}
 	main, err := p.listen(s.Server, home)

@@ -398,7 +398,8 @@ func (p *Page) WaitFor(expression string, limit time.Duration) {
 	p.t.Helper()
 	for deadline := time.Now().Add(limit); ; {
 		var yes bool
-		if p.Eval("Boolean("+expression+")", &yes); yes {
+		p.Eval("Boolean("+expression+")", &yes)
+		if yes {
 			return
 		}
 		if time.Now().After(deadline) {

@@ -114,7 +114,8 @@ type clipTrack struct {
 }
 
 func (t *clipTrack) Packet(p *rtp.Packet) {
-	if t.packets++; t.packets <= 10*ridPackets && t.track.RID() != "" {
+	t.packets++
+	if t.packets <= 10*ridPackets && t.track.RID() != "" {
 		for _, e := range t.sender.Load().GetParameters().HeaderExtensions {
 			if value := map[string]string{uriMID: "0", uriRID: t.track.RID()}[e.URI]; value != "" {
 				_ = p.SetExtension(uint8(e.ID), []byte(value)) // both are short

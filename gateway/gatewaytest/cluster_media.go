@@ -34,7 +34,8 @@ func StartStudio(t testing.TB, film []byte) *Studio {
 	t.Helper()
 	s := &Studio{codec: numberedCodec(film != nil)}
 	var err error
-	if s.Track, err = webrtc.NewTrackLocalStaticRTP(s.codec.Parameters.RTPCodecCapability, "video", "studio"); err != nil {
+	s.Track, err = webrtc.NewTrackLocalStaticRTP(s.codec.Parameters.RTPCodecCapability, "video", "studio")
+	if err != nil {
 		t.Fatal(err)
 	}
 	frame := func(n int) []byte { return s.codec.Frame(n, n%30 == 0) }

@@ -146,7 +146,8 @@ func (c *Cluster) PublishPlainly(url string, s *Studio) *PlainPublisher {
 		c.t.Fatal(err)
 	}
 	p := &PlainPublisher{PC: pc}
-	if p.Session, err = (&whip.Client{URL: url, HTTP: c.HTTP()}).Publish(c.t.Context(), pc); err != nil {
+	p.Session, err = (&whip.Client{URL: url, HTTP: c.HTTP()}).Publish(c.t.Context(), pc)
+	if err != nil {
 		c.t.Fatalf("publish %s: %v", url, err)
 	}
 	reading.Go(func() { drain(sender.Read) })

@@ -60,7 +60,8 @@ func newEncoder(rid, codec string, frameData func(at, n int) []byte) *Encoder {
 	e := &Encoder{}
 	e.RID, e.Clip, e.OnRequest = rid, recordingtest.FakeVideo(codec, recordingtest.Picture{}), e.request
 	e.Edit = func(at time.Duration, f *recordingtest.Frame) {
-		if f.Data = nil; e.Off.Load() {
+		f.Data = nil
+		if e.Off.Load() {
 			e.keyframeDue.Store(true) // resume with a keyframe
 			return
 		}
@@ -74,7 +75,8 @@ func newEncoder(rid, codec string, frameData func(at, n int) []byte) *Encoder {
 }
 
 func (e *Encoder) request() {
-	if e.Requests.Add(1); !e.Deaf.Load() {
+	e.Requests.Add(1)
+	if !e.Deaf.Load() {
 		e.keyframeDue.Store(true)
 	}
 }

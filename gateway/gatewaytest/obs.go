@@ -66,7 +66,8 @@ func StartOBS(ctx context.Context, o OBSOptions) (*OBS, error) {
 	base := rand.Uint32()>>1 + 1
 	b := &OBS{options: o, ssrc: [2]uint32{base, base + 1}, done: make(chan struct{})}
 	var err error
-	if b.media, err = newOBSMedia(len(o.Layers)); err != nil {
+	b.media, err = newOBSMedia(len(o.Layers))
+	if err != nil {
 		return nil, err
 	}
 	s, err := b.connect(ctx)
@@ -189,7 +190,8 @@ func (b *OBS) connect(ctx context.Context) (*obsSession, error) {
 	defer cancel()
 	s := &obsSession{up: make(chan struct{}), ended: make(chan webrtc.PeerConnectionState, 1)}
 	var err error
-	if s.pc, err = b.newPeer(); err != nil {
+	s.pc, err = b.newPeer()
+	if err != nil {
 		return nil, err
 	}
 	connected := sync.OnceFunc(func() { close(s.up) })

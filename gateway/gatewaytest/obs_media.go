@@ -82,7 +82,8 @@ func newOBSMedia(layers int) (*obsMedia, error) {
 		audioPacketizer: rtp.NewPacketizer(obsPayload+12, obsOpus, 0, &codecs.OpusPayloader{}, rtp.NewRandomSequencer(), 48000),
 	}
 	var err error
-	if m.audioTrack, err = webrtc.NewTrackLocalStaticRTP(obsAudioCodec, "audio", "obs"); err != nil {
+	m.audioTrack, err = webrtc.NewTrackLocalStaticRTP(obsAudioCodec, "audio", "obs")
+	if err != nil {
 		return nil, fmt.Errorf("obs: %w", err)
 	}
 	for i := range max(1, layers) {

@@ -66,7 +66,8 @@ func (p *Player) Receive(packet *rtp.Packet, now time.Time) []rtcp.Packet {
 	if n > p.newest {
 		p.newest, p.received, p.lost = n, p.received+1, p.lost+len(lost)
 	}
-	if delete(p.missing, n); n >= p.next {
+	delete(p.missing, n)
+	if n >= p.next {
 		p.packets[n] = packet
 		p.decode(n, now)
 	}
@@ -109,15 +110,18 @@ func (p *Player) Tick() []rtcp.Packet {
 		return nil
 	}
 	for n := range p.missing {
-		if p.missing[n]--; p.missing[n] == 0 || n < p.next {
+		p.missing[n]--
+		if p.missing[n] == 0 || n < p.next {
 			delete(p.missing, n)
 		}
 	}
 	out := append(p.arrivals.BuildFeedbackPacket(), p.nack(slices.Sorted(maps.Keys(p.missing)))...)
-	if p.stuck++; p.stuck%30 == 0 {
+	p.stuck++
+	if p.stuck%30 == 0 {
 		out = append(out, &rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: p.SSRC})
 	}
-	if p.ticks++; p.ticks%10 == 0 {
+	p.ticks++
+	if p.ticks%10 == 0 {
 		report := rtcp.ReceptionReport{SSRC: p.SSRC, FractionLost: uint8(255 * p.lost / max(1, p.lost+p.received)), LastSequenceNumber: uint32(p.newest)}
 		out, p.received, p.lost = append(out, &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{report}}), 0, 0
 	}

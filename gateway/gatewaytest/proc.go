@@ -84,7 +84,8 @@ func (p *Process) read(r io.Reader) {
 		}
 		// A Go program names the cause of its crash first, and then prints every goroutine.
 		if crashLines > 0 || strings.HasPrefix(lines.Text(), "fatal error: ") || strings.HasPrefix(lines.Text(), "panic: ") {
-			if crashLines++; crashLines > keptLines/2 {
+			crashLines++
+			if crashLines > keptLines/2 {
 				continue
 			}
 		}

@@ -110,7 +110,8 @@ func (v *SealedViewer) post(room string, certificate []byte) {
 		v.t.Fatalf("POST: %d %s %v", resp.StatusCode, body, err)
 	}
 	v.Path = "/s/" + path
-	if v.remote, err = readSealedAnswer(string(body)); err != nil {
+	v.remote, err = readSealedAnswer(string(body))
+	if err != nil {
 		v.t.Fatalf("%v: %s", err, body)
 	}
 }

@@ -203,7 +203,8 @@ func (s *sealedStream) repeated(p *rtp.Packet) {
 func (s *sealedStream) beginsCodec(index uint64, payloadType uint8) bool {
 	for i, seen := index-1, 0; seen < 3 && index-i < maxReorder; i-- {
 		if k := &s.kept[i%historySize]; k.index == i {
-			if seen++; k.packet.PayloadType != payloadType {
+			seen++
+			if k.packet.PayloadType != payloadType {
 				return true
 			}
 		}

@@ -121,7 +121,8 @@ func PublishStaying(t testing.TB, room string, interval int, c Codec, bases ...s
 		tick := time.NewTicker(c.FrameLength)
 		defer tick.Stop()
 		for n := 0; ; n++ {
-			if s.err = track.WriteSample(media.Sample{Data: c.Frame(n, n%interval == 0), Duration: c.FrameLength}); s.err != nil {
+			s.err = track.WriteSample(media.Sample{Data: c.Frame(n, n%interval == 0), Duration: c.FrameLength})
+			if s.err != nil {
 				return
 			}
 			select {

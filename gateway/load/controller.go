@@ -128,7 +128,8 @@ type request struct {
 // admit decides on one offer and counts it if it is admitted. It returns the reason for
 // a refusal and whether the refusal closed the role's gate.
 func (c *controller) admit(role Role, r request) (reason Reason, changed bool) {
-	if reason = c.check(role, r); reason == ReasonNone {
+	reason = c.check(role, r)
+	if reason == ReasonNone {
 		c.count(role, r.now)
 		return ReasonNone, false
 	}
@@ -144,7 +145,8 @@ func (c *controller) count(role Role, now time.Time) {
 // closeGate records a refusal and reports whether the role's gate was open.
 func (c *controller) closeGate(role Role, reason Reason, now time.Time) (changed bool) {
 	g := &c.gates[role]
-	if changed = !g.closed; changed {
+	changed = !g.closed
+	if changed {
 		*g = gate{closed: true, since: now, reason: reason}
 	}
 	return changed

@@ -206,7 +206,8 @@ func TestJoinCostIsTransient(t *testing.T) {
 		if got := w.offer(10, 50*time.Millisecond); got != 10 {
 			t.Fatalf("%d of 10 a tick were admitted at %.2f: %v", got, w.used(), w.reasons)
 		}
-		if w.tick(); w.s.Connected[Viewer] > 1500 {
+		w.tick()
+		if w.s.Connected[Viewer] > 1500 {
 			break
 		}
 	}

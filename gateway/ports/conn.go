@@ -66,7 +66,8 @@ func (c *conn) closeSocket() error {
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.peeked) > 0 && len(b) > 0 {
 		n := copy(b, c.peeked)
-		if c.peeked = c.peeked[n:]; len(c.peeked) == 0 {
+		c.peeked = c.peeked[n:]
+		if len(c.peeked) == 0 {
 			c.peeked = nil
 		}
 		return n, nil
@@ -104,7 +105,8 @@ func (c *conn) sniff() (kind, error) {
 		}
 		c.peeked = slices.Grow(c.peeked, sniffLen)
 		n, err := c.Conn.Read(c.peeked[len(c.peeked):cap(c.peeked)])
-		if c.peeked = c.peeked[:len(c.peeked)+n]; err != nil {
+		c.peeked = c.peeked[:len(c.peeked)+n]
+		if err != nil {
 			return kindIncomplete, err
 		}
 	}

@@ -138,7 +138,8 @@ func (p *port) accept() {
 			return
 		}
 		// No file descriptor is left, or a connection ended too early.
-		if pause = min(max(2*pause, 5*time.Millisecond), time.Second); pause == time.Second {
+		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
+		if pause == time.Second {
 			p.cfg.Log.Warn("connections cannot be accepted", "addr", p.addr, "err", err)
 		}
 		if retry.Sleep(p.ctx, pause) != nil {

@@ -156,7 +156,8 @@ func (l *link) offer(key string, o *sfu.Offer, now time.Time) {
 			t.lastTrack++
 			out = &output{link: l, id: t.lastTrack, track: tr, video: video}
 			p.outputs[tr], t.tracks[out.id] = out, out
-			if d.On = t.sendsUnrequested(o.Session, &d, best); d.On {
+			d.On = t.sendsUnrequested(o.Session, &d, best)
+			if d.On {
 				feeds = append(feeds, out)
 			}
 		}

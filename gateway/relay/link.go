@@ -206,7 +206,8 @@ func (l *link) nextBatch(buf []byte, batch []outgoingPacket) ([]byte, []outgoing
 	videos := l.outputs[audioCount:]
 	for i := 0; i < len(videos) && size < batchSize; i++ {
 		at := (l.turn + i) % len(videos)
-		if batch, size = videos[at].fill(batch, size); size >= batchSize {
+		batch, size = videos[at].fill(batch, size)
+		if size >= batchSize {
 			l.turn = at + 1 // otherwise a busy video would starve the others
 			break
 		}

@@ -83,7 +83,8 @@ func (p *Pull) apply() {
 	for name, o := range chosen {
 		m := p.mirrors[name]
 		if m == nil || m.session != o.Session {
-			if m = p.startMirror(o); m == nil {
+			m = p.startMirror(o)
+			if m == nil {
 				continue
 			}
 			old := p.mirrors[name]
@@ -182,14 +183,16 @@ func (p *Pull) updateTracks(m *mirror, o *publication) {
 		t := &o.Tracks[i]
 		local := m.tracks[t.key()]
 		if local == nil {
-			if local = p.addTrack(m, o, t); local == nil {
+			local = p.addTrack(m, o, t)
+			if local == nil {
 				continue
 			}
 		}
 		local.optional = p.isOptional(o, t)
 		local.track.DescribeBFrames(t.BFrames)
 		local.track.AnnounceRate(t.Bitrate, t.FPS)
-		if local.described = local.described || local.optional && t.Kind == "video"; local.described {
+		local.described = local.described || local.optional && t.Kind == "video"
+		if local.described {
 			local.track.Describe(t.layer())
 		}
 	}

@@ -68,7 +68,8 @@ func (r *Relay) Pull(room string, dial func(ctx context.Context, node string) (n
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	var err error
-	if p.follower, err = r.cfg.Rooms.Follow(room); err != nil {
+	p.follower, err = r.cfg.Rooms.Follow(room)
+	if err != nil {
 		p.finish(errors.Join(ErrClosed, err))
 		return p
 	}
@@ -325,7 +326,8 @@ func (p *Pull) retire(now time.Time) {
 		case u == newest:
 			return false
 		case newest != nil && newest.complete && (!u.lost.IsZero() || newest.hasCaughtUp(u, now)):
-			if u.kept = u.lost.IsZero() && newest.needsOlder(u); u.kept {
+			u.kept = u.lost.IsZero() && newest.needsOlder(u)
+			if u.kept {
 				u.notify()
 				return false
 			}
@@ -413,7 +415,8 @@ func (p *Pull) connect() {
 	p.dialing = false
 	defer p.notify()
 	now, primary := time.Now(), p.primary()
-	if p.unreachable = ""; err != nil && last != source && primary == nil {
+	p.unreachable = ""
+	if err != nil && last != source && primary == nil {
 		p.unreachable = last
 	}
 	switch {

@@ -125,7 +125,8 @@ func (w *world) viewers(names ...string) (check func()) {
 				continue
 			}
 			before := v.count()
-			if time.Sleep(100 * time.Millisecond); v.count() == before {
+			time.Sleep(100 * time.Millisecond)
+			if v.count() == before {
 				w.t.Errorf("the viewer on %s receives nothing", name)
 			}
 			v.wantGapless(w.t, name)
@@ -176,7 +177,8 @@ func TestDrainingHeadIsReplaced(t *testing.T) {
 		w.broadcast("main")
 		w.join(edges...)
 		check, old := w.viewers(edges...), w.head("us")
-		if w.at(old).Drain(true); w.at(old).Dependents() != 2 {
+		w.at(old).Drain(true)
+		if w.at(old).Dependents() != 2 {
 			t.Errorf("got %d dependents, want 2", w.at(old).Dependents())
 		}
 		time.Sleep(4 * time.Second)
@@ -319,7 +321,8 @@ func TestOnlyWatchedTracksEnterARegion(t *testing.T) {
 				t.Errorf("%s: got %d packets per frame, want %d", what, got, packets)
 			}
 		}
-		if want("no viewer", 0); received(w.at("us-1")) > 0 {
+		want("no viewer", 0)
+		if received(w.at("us-1")) > 0 {
 			t.Errorf("got %d packets before the first viewer", received(w.at("us-1")))
 		}
 		last := w.at("us-3")

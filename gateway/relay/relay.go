@@ -117,7 +117,8 @@ func (r *Relay) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	if l.redirected && !slices.Contains(sources, peer) && !r.awaitSource(ctx, l.room) {
 		return errNoSource // not a refusal, so that the node asks its source again
 	}
-	if l.follower, err = r.cfg.Rooms.Follow(h.Room); err != nil {
+	l.follower, err = r.cfg.Rooms.Follow(h.Room)
+	if err != nil {
 		return errors.Join(err, refuse(conn, &refusal{Reason: reasonStop}))
 	}
 	defer l.follower.Close()

@@ -172,7 +172,8 @@ func checkUsage(t *testing.T, all []schema.Event) map[string]schema.Event {
 			ends[e.Session] = to
 			sums[e.Session].add(own)
 		case schema.SessionSummary:
-			if summaries[e.Session] = e; own != *sums[e.Session] {
+			summaries[e.Session] = e
+			if own != *sums[e.Session] {
 				t.Fatalf("got the summary %+v, want the sums %+v", own, *sums[e.Session])
 			}
 		default:
@@ -203,7 +204,8 @@ func TestUsageAddsUp(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		summaries, counts := checkUsage(t, b.emitted()), map[string]int{}
 		for _, e := range b.emitted(schema.SessionUsage) {
-			if counts[e.Session]++; max(e.Bytes-100*e.DurationMS, 100*e.DurationMS-e.Bytes) > 3 {
+			counts[e.Session]++
+			if max(e.Bytes-100*e.DurationMS, 100*e.DurationMS-e.Bytes) > 3 {
 				t.Errorf("got %d bytes in %d ms, want 100 a millisecond", e.Bytes, e.DurationMS)
 			}
 		}
@@ -475,7 +477,8 @@ func TestFlushMakesRoomForSummaries(t *testing.T) {
 	if err := c.OpenPlayer(Player{ID: "a"}); err != nil {
 		t.Fatal(err)
 	}
-	if c.Flush(t.Context()); last.Type != schema.SessionSummary {
+	c.Flush(t.Context())
+	if last.Type != schema.SessionSummary {
 		t.Errorf("got %+v last, want the summary", last)
 	}
 }

@@ -79,7 +79,8 @@ func openCountries(data []byte) (*maxminddb.Reader, error) {
 		if countryOf(network) != "" {
 			return reader, nil
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			break
 		}
 	}
@@ -127,7 +128,8 @@ func countryOf(record maxminddb.Result) string {
 			continue
 		}
 		// ZZ is DB-IP's code for an unknown country.
-		if code = strings.ToUpper(code); len(code) == 2 && code != "ZZ" && strings.Trim(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == "" {
+		code = strings.ToUpper(code)
+		if len(code) == 2 && code != "ZZ" && strings.Trim(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == "" {
 			return code
 		}
 	}

@@ -159,7 +159,8 @@ func (rs *Reports) AddStandalone(p Player, client string, r Report) (Receipt, er
 		added.FirstFrame = 0 // the previous node has counted it
 	}
 	rs.sink.Report(s.id, added)
-	if s.ended = r.Final; s.ended {
+	s.ended = r.Final
+	if s.ended {
 		rs.sink.ClosePlayer(s.id, string(session.CausePeerClosed), false)
 	}
 	return rs.accept(), nil
@@ -253,7 +254,8 @@ func (rs *Reports) forget(key standaloneKey, s *standaloneSession) {
 }
 
 func decrement(counts map[string]int, key string) {
-	if counts[key]--; counts[key] == 0 {
+	counts[key]--
+	if counts[key] == 0 {
 		delete(counts, key)
 	}
 }

@@ -99,7 +99,8 @@ func TestSessionReportsAreCumulative(t *testing.T) {
 
 		exists = false
 		time.Sleep(2 * PlayerTimeout)
-		if rs.sweep(time.Now()); len(rs.sessions) != 0 {
+		rs.sweep(time.Now())
+		if len(rs.sessions) != 0 {
 			t.Errorf("got %d sessions after the end, want none", len(rs.sessions))
 		}
 	})

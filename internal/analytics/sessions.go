@@ -181,7 +181,8 @@ func (c *Collector) OnLayer(id string, before, after sfu.Layer) {
 	}
 	// The SFU forgets a pause when the viewer turns its video off.
 	from, to := cmp.Or(e.layer, layerName(before)), layerName(after)
-	if e.layer = to; from == to {
+	e.layer = to
+	if from == to {
 		return
 	}
 	if after.Cause == sfu.CauseSelected || after.Cause == sfu.CausePublisher {

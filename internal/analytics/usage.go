@@ -218,7 +218,8 @@ func (c *Collector) emitUsage(e *entry, from, until, now int64) {
 			e.total.add(part)
 			c.put(part.in(e.base), schema.SessionUsage, to)
 		}
-		if from = to; to == until {
+		from = to
+		if to == until {
 			e.covered = max(e.covered, until)
 			return
 		}

@@ -55,7 +55,8 @@ func offerHint(first, room, publication string) string {
 	}
 	target := "{room}"
 	if name.Valid(room) {
-		if target = room; name.Valid(publication) {
+		target = room
+		if name.Valid(publication) {
 			target += "/" + publication
 		}
 	}

@@ -43,7 +43,8 @@ func TestStageOrder(t *testing.T) {
 			}
 			var got []string
 			stage := func(current string) (bool, error) {
-				if got = append(got, current); current == name {
+				got = append(got, current)
+				if current == name {
 					return result == nil, result
 				}
 				return false, nil

@@ -90,7 +90,8 @@ func (r *Request) Hops() int { return noderpc.HopOf(r.Request).Count }
 // request to be proxied or handled again.
 func (r *Request) ReadBody(w http.ResponseWriter) (_ []byte, err error) {
 	if !r.buffered {
-		if r.body, err = httpx.ReadBody(w, r.Request); err != nil {
+		r.body, err = httpx.ReadBody(w, r.Request)
+		if err != nil {
 			return nil, err
 		}
 		r.buffered = true

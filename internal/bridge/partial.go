@@ -22,7 +22,8 @@ func (p *Partial) Cap() int { return p.fullSize + cap(p.last) }
 // Append copies b. What does not fit goes into a new block of at least the given size.
 func (p *Partial) Append(b []byte, block int) {
 	n := min(len(b), cap(p.last)-len(p.last))
-	if p.last, b = append(p.last, b[:n]...), b[n:]; len(b) == 0 {
+	p.last, b = append(p.last, b[:n]...), b[n:]
+	if len(b) == 0 {
 		return
 	}
 	if len(p.last) > 0 {
@@ -41,7 +42,8 @@ func (p *Partial) Bytes() []byte {
 
 // Reset empties p, and keeps at most BlockSize bytes for the next frame.
 func (p *Partial) Reset() {
-	if *p = (Partial{last: p.last[:0]}); cap(p.last) > BlockSize {
+	*p = (Partial{last: p.last[:0]})
+	if cap(p.last) > BlockSize {
 		p.last = nil
 	}
 }

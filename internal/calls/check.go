@@ -40,7 +40,8 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		var running sync.WaitGroup
 		for id := range s.timers.due.Take() {
-			if slots <- struct{}{}; ctx.Err() != nil {
+			slots <- struct{}{}
+			if ctx.Err() != nil {
 				break
 			}
 			running.Go(func() {
@@ -48,7 +49,8 @@ func (s *Service) Run(ctx context.Context) {
 				s.check(ctx, id)
 			})
 		}
-		if running.Wait(); ctx.Err() != nil {
+		running.Wait()
+		if ctx.Err() != nil {
 			return
 		}
 	}

@@ -59,7 +59,8 @@ func (f *finished) remove(id string) {
 	defer f.mu.Unlock()
 	c := f.calls[id]
 	delete(f.calls, id)
-	if f.bytes[c.caller] -= c.size; f.bytes[c.caller] == 0 {
+	f.bytes[c.caller] -= c.size
+	if f.bytes[c.caller] == 0 {
 		delete(f.bytes, c.caller)
 	}
 }

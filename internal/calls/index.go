@@ -32,7 +32,8 @@ func (x *index) put(r *record) {
 	if old != nil && old.Version == r.Version {
 		return
 	}
-	if x.active[r.ID] = r; !r.State.isActive() {
+	x.active[r.ID] = r
+	if !r.State.isActive() {
 		delete(x.active, r.ID)
 	}
 	for _, p := range r.Parties {
@@ -57,7 +58,8 @@ func (x *index) link(identity string, r *record, active bool) {
 	case active:
 		calls[r.ID] = r
 	default:
-		if delete(calls, r.ID); len(calls) == 0 {
+		delete(calls, r.ID)
+		if len(calls) == 0 {
 			delete(x.byIdentity, identity)
 		}
 	}

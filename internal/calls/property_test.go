@@ -161,7 +161,8 @@ func (s *scenario) accept(n *simNode, c Call, who string) {
 		if err != nil {
 			return
 		}
-		if s.accepts[c.ID+" "+who]++; s.accepts[c.ID+" "+who] > 1 || !slices.Contains(c.To, who) {
+		s.accepts[c.ID+" "+who]++
+		if s.accepts[c.ID+" "+who] > 1 || !slices.Contains(c.To, who) {
 			s.t.Errorf("%s accepted %+v twice, or without being called", who, c)
 		}
 	})

@@ -155,7 +155,8 @@ func (s *Service) leave(ctx context.Context, id, identity string, change func(*r
 func (s *Service) act(ctx context.Context, id, identity string, change func(*record) error) (Call, error) {
 	var version int // that the change was last applied to
 	asParty := func(r *record) error {
-		if version = r.Version; r.party(identity) == nil {
+		version = r.Version
+		if r.party(identity) == nil {
 			return errNotFound
 		}
 		return change(r)
@@ -203,7 +204,8 @@ func (s *Service) store(ctx context.Context, request cluster.Request, r *record)
 	if !r.State.isActive() {
 		e.Expires = time.Now().Add(retention + purgeWindow)
 	}
-	if e.Value, err = jsonbody.Marshal(r); err != nil {
+	e.Value, err = jsonbody.Marshal(r)
+	if err != nil {
 		return nil, fmt.Errorf("calls: encode a call: %w", err)
 	}
 	if e, err = s.cfg.Registry.PutEntry(ctx, request, e); err != nil {

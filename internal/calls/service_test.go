@@ -172,7 +172,8 @@ func TestReloadCatchesUp(t *testing.T) {
 		for _, e := range queued {
 			got = append(got, e.Type)
 		}
-		if slices.Sort(got); !slices.Equal(got, []events.Type{events.CallCancelled, events.CallRinging}) {
+		slices.Sort(got)
+		if !slices.Equal(got, []events.Type{events.CallCancelled, events.CallRinging}) {
 			t.Errorf("got %v, want the end of one call and the start of another", got)
 		}
 	})

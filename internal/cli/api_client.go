@@ -45,7 +45,8 @@ func (a *apiClient) prepare() error {
 	if err != nil {
 		return &statusError{statusNotRun, fmt.Errorf("--url: %w", err)}
 	}
-	if a.bearer, err = a.token(); err != nil {
+	a.bearer, err = a.token()
+	if err != nil {
 		return err
 	}
 	a.base = strings.TrimSuffix(base.String(), "/")

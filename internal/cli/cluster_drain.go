@@ -61,8 +61,11 @@ func (d *drainCmd) run(ctx context.Context, stdout io.Writer) error {
 		text, now, err := d.progress(ctx)
 		if err == nil {
 			failures = 0
-		} else if failures++; failures == maxPollFailures || ctx.Err() != nil {
-			return err
+		} else {
+			failures++
+			if failures == maxPollFailures || ctx.Err() != nil {
+				return err
+			}
 		}
 		if err == nil && now != before {
 			before = now

@@ -77,7 +77,8 @@ func (c *conformanceCmd) reportProgress(stderr io.Writer, progress *progress) fu
 		if c.Verbose {
 			_, _ = fmt.Fprintf(stderr, "%-4s %s (%d ms) %s\n", r.Result, r.ID, r.Duration, r.Detail)
 		}
-		if done++; r.Result == conformance.Fail {
+		done++
+		if r.Result == conformance.Fail {
 			failed++
 		}
 		show()

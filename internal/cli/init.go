@@ -59,10 +59,12 @@ func parseSite(text string) (site, error) {
 		return s, errors.New("automatic HTTPS needs a public domain; leave out https://, and add tls-cert and tls-key to sluice.yaml")
 	}
 	scheme, port := "http", "8080"
-	if s.HTTPS = s.HTTPS && u.Scheme != "http"; s.HTTPS {
+	s.HTTPS = s.HTTPS && u.Scheme != "http"
+	if s.HTTPS {
 		scheme, port = "https", "443"
 	}
-	if s.Port, err = strconv.ParseUint(cmp.Or(u.Port(), port), 10, 16); err != nil || s.Port == 0 {
+	s.Port, err = strconv.ParseUint(cmp.Or(u.Port(), port), 10, 16)
+	if err != nil || s.Port == 0 {
 		return s, errors.New("the port must be from 1 to 65535")
 	}
 	port = strconv.FormatUint(s.Port, 10)
@@ -83,7 +85,8 @@ func parseSiteHost(host string) (site, error) {
 		host = "127.0.0.1"
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		if ip = ip.Unmap(); ip.Zone() != "" || !ip.IsGlobalUnicast() && !ip.IsLoopback() {
+		ip = ip.Unmap()
+		if ip.Zone() != "" || !ip.IsGlobalUnicast() && !ip.IsLoopback() {
 			return site{}, errSiteHost
 		}
 		return site{Host: ip.String(), Local: ip.IsLoopback()}, nil

@@ -121,7 +121,8 @@ func verifyRecording(out *strings.Builder, cmd verifyCmd) error {
 		out.WriteString("complete: all that was published is in the recording\n")
 		return nil
 	}
-	if out.WriteString("not complete: something that was published is not in the recording\n"); cmd.Complete {
+	out.WriteString("not complete: something that was published is not in the recording\n")
+	if cmd.Complete {
 		return errIncomplete
 	}
 	return nil

@@ -23,7 +23,8 @@ func TestRecordingCommands(t *testing.T) {
 		var out strings.Builder
 		got := 0
 		if err := run(t.Context(), append([]string{"recording"}, args...), &out, io.Discard); err != nil {
-			if got = 1; errors.As(err, new(*statusError)) {
+			got = 1
+			if errors.As(err, new(*statusError)) {
 				got = 2
 			}
 			out.WriteString(err.Error())

@@ -62,7 +62,8 @@ func (s *roomSettings) patch(ctx context.Context, reset []string, stderr io.Writ
 		return nil, err
 	}
 	if s.PasswordFile != nil {
-		if patch["password"], err = readPassword(ctx, *s.PasswordFile, stderr); err != nil {
+		patch["password"], err = readPassword(ctx, *s.PasswordFile, stderr)
+		if err != nil {
 			return nil, fmt.Errorf("--password-file: %w", err)
 		}
 	}

@@ -107,7 +107,8 @@ func TestRoomSettings(t *testing.T) {
 	}
 	got = decodeOutput[roomView](t, rooms("update studio --json --locked --no-public --wait false --max-viewers 0 --members= --reset password,program"))
 	want.Locked, want.Public, want.Wait, want.MaxViewers, want.Members, want.Protected, want.Program = true, false, false, 0, []string{}, false, ""
-	if want.Warnings = got.Warnings; !reflect.DeepEqual(got, want) {
+	want.Warnings = got.Warnings
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("update: got %+v, want %+v", got, want)
 	}
 	rooms("show studio").expect(t, 0, "locked            yes\n", "history           none\n", "whip              "+n.URL()+"/whip/studio\n")

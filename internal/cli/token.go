@@ -68,7 +68,8 @@ func (cmd *tokenCmd) claims(now time.Time) (auth.Claims, error) {
 		}
 	}
 	for _, room := range cmd.Room {
-		if c.Rooms = append(c.Rooms, auth.Pattern(room)); !auth.Pattern(room).Valid() {
+		c.Rooms = append(c.Rooms, auth.Pattern(room))
+		if !auth.Pattern(room).Valid() {
 			return c, fmt.Errorf("--room %q: want a room name (1 to 64 of A-Z a-z 0-9 . _ -, no leading dot), or a prefix followed by an asterisk", room)
 		}
 	}

@@ -63,7 +63,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n := &Node{ID: cfg.ID, Region: cfg.Region, rounds: newSyncRounds()}
 	registry := cluster.Config{Node: cfg.ID, Dir: filepath.Join(cfg.Dir, "registry"), URL: cfg.URL, Region: cfg.Region, Log: cfg.Log, OnChange: n.notify}
 	if cfg.Listen != "" {
-		if n.port, err = listen(cfg); err != nil {
+		n.port, err = listen(cfg)
+		if err != nil {
 			return nil, err
 		}
 		n.port.Charge(cfg.Memory)

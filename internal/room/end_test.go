@@ -113,7 +113,8 @@ func TestDeletionSparesLaterRoom(t *testing.T) {
 	d.unregister()
 	d.reconciler.pendingEnds.Store("demo", time.Now().Add(-time.Second)) // the clock may be coarse
 	ended := d.open()
-	if d.reconcile(); ended() {
+	d.reconcile()
+	if ended() {
 		t.Error("a room that began after the deletion was ended")
 	}
 }
@@ -140,7 +141,8 @@ func TestDeletedRoomIsNotShownAsImplicit(t *testing.T) {
 		d := newDemoRoom(t)
 		d.register()
 		d.reconcile()
-		if d.unregister(); isShown(d) {
+		d.unregister()
+		if isShown(d) {
 			t.Errorf("%s shows the room until the reconciler runs", name)
 		}
 	}

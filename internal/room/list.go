@@ -96,7 +96,8 @@ func (s *Service) serveActiveRooms(_ context.Context, query url.Values) (any, er
 		for i := range info.Publications {
 			info.Publications[i].Tracks = nil
 		}
-		if list = append(list, info); len(list) == span.Count {
+		list = append(list, info)
+		if len(list) == span.Count {
 			break
 		}
 	}

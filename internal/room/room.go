@@ -106,7 +106,8 @@ type Creator struct {
 // returns the earlier result and sets replayed.
 func (s *Service) Create(ctx context.Context, by Creator, request cluster.Request, name string, change Change) (r cluster.Room, replayed bool, err error) {
 	registry := s.node.Registry
-	if replayed = registry.Answered(request); !replayed {
+	replayed = registry.Answered(request)
+	if !replayed {
 		// The registry cannot detect a conflict with an implicit room. It is checked
 		// second, so that a concurrent copy of this request gets the replayed result.
 		if found, err := s.reconciler.find(name); err == nil && found.Revision == 0 {

@@ -74,7 +74,8 @@ func (a *assembly) describeSync(audio, video []*segment) {
 		var syncs []spool.Sync
 		for _, s := range track {
 			best := preferReported(s.Syncs)
-			if syncs = append(syncs, best...); best[0].Reported {
+			syncs = append(syncs, best...)
+			if best[0].Reported {
 				votes += s.to - s.from
 			} else {
 				votes -= s.to - s.from
@@ -82,7 +83,8 @@ func (a *assembly) describeSync(audio, video []*segment) {
 		}
 		delays[i] = median(syncs, func(s spool.Sync) time.Duration { return s.Delay })
 	}
-	if a.part.Sync = "arrival"; votes > 0 {
+	a.part.Sync = "arrival"
+	if votes > 0 {
 		a.part.Sync = "reports"
 	}
 	if len(audio) > 0 && len(video) > 0 {

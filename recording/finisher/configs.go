@@ -99,7 +99,8 @@ func (e *excerpts) ReadAt(p []byte, at int64) (n int, err error) {
 		skip := at + int64(n) - r.start
 		part := p[n:][:min(int64(len(p)-n), r.size-skip)]
 		got, err := r.source.ReadAt(part, r.offset+skip)
-		if n += got; got < len(part) {
+		n += got
+		if got < len(part) {
 			return n, err
 		}
 		if n == len(p) {

@@ -55,7 +55,8 @@ func (a *assembly) findGaps(kind string, track []*segment, idle []spool.Hole) (l
 		}
 		open = take(s.to)
 	}
-	if open = append(open, idle...); len(open) == 0 && len(track) > 0 && a.end-covered >= minPause {
+	open = append(open, idle...)
+	if len(open) == 0 && len(track) > 0 && a.end-covered >= minPause {
 		if s := track[len(track)-1]; s.isSilent(s.to-1, a.arrived) {
 			open = []spool.Hole{{Reason: spool.Paused}}
 		}

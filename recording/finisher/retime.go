@@ -59,7 +59,8 @@ func retime(audio, video []*segment) {
 		differs := func(v *segment) bool { return s.driftDuring(v).Abs() >= minDrift && !s.driftsWith(v) }
 		// A smaller drift is the sound card's, and place lets the video follow it.
 		if s.drifts() && math.Abs(s.speed()-1) > 1.0/maxSlew && slices.ContainsFunc(video, differs) {
-			if s.markWrongClock(); s.speed() < 1 { // more audio than time cannot be placed
+			s.markWrongClock()
+			if s.speed() < 1 { // more audio than time cannot be placed
 				s.placeAudio()
 			}
 		}
@@ -136,7 +137,8 @@ func (s *segment) drifts() bool {
 		}
 		const step = int(time.Second / arrivalWindow)
 		for i, run := step, 0; i <= last; i += step {
-			if run++; sign*slope(c[i-step], c[i]) <= strongDrift {
+			run++
+			if sign*slope(c[i-step], c[i]) <= strongDrift {
 				run = 0
 			} else if run >= seconds && !isQueue(c[i-run*step:i+1], reports, maxQueue) {
 				return true

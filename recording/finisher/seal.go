@@ -84,7 +84,8 @@ func (s *hasher) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		n := min(int64(len(rest)), blockSize-s.Bytes%blockSize)
 		s.block.Write(rest[:n])
-		if s.Bytes, rest = s.Bytes+n, rest[n:]; s.Bytes%blockSize == 0 {
+		s.Bytes, rest = s.Bytes+n, rest[n:]
+		if s.Bytes%blockSize == 0 {
 			s.link()
 		}
 	}
@@ -93,7 +94,8 @@ func (s *hasher) Write(b []byte) (int, error) {
 
 func (s *hasher) link() {
 	link := base64.StdEncoding.EncodeToString(s.block.Sum(nil)[:linkSize])
-	if s.Chain = append(s.Chain, link); len(s.Chain) <= len(s.expected) {
+	s.Chain = append(s.Chain, link)
+	if len(s.Chain) <= len(s.expected) {
 		link = s.expected[len(s.Chain)-1]
 	}
 	s.block.Reset()

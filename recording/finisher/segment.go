@@ -38,7 +38,8 @@ func segmentsOf(files []*spool.File, kind string, torn spool.Reason) (all []*seg
 				continue
 			}
 			id := [2]int{f.Leg, stream.ID}
-			if s = byID[id]; s == nil {
+			s = byID[id]
+			if s == nil {
 				s = &segment{Stream: spool.Stream{Origin: stream.Origin}, head: f.Head}
 				byID[id], all = s, append(all, s)
 			}
@@ -128,7 +129,8 @@ func timesOf(samples []frames.Sample) []time.Duration {
 func spacing(samples []frames.Sample) time.Duration {
 	times := timesOf(samples)
 	slices.Sort(times)
-	if times = slices.Compact(times); len(times) < 2 {
+	times = slices.Compact(times)
+	if len(times) < 2 {
 		return silenceDuration
 	}
 	for i := range times[1:] {

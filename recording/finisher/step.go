@@ -49,7 +49,8 @@ type step struct {
 func correctSteps(audio, video []*segment) {
 	steps := make(map[*segment][]step)
 	for _, s := range slices.Concat(audio, video) {
-		if s.measureDelays(); len(s.delays) == 0 {
+		s.measureDelays()
+		if len(s.delays) == 0 {
 			continue
 		}
 		if found := s.findSteps(); !s.drifts() || s.explainDrift(found) {

@@ -17,7 +17,8 @@ func (t *Track) PixelAspect() (width, height int) {
 		for b = b[23:]; len(b) > 3; { // arrays of a type, a count and the sets
 			kind := b[0] & 0x3f
 			var set []byte
-			if set, b = lastSet(b[3:], int(b[1])<<8|int(b[2])); kind == h265SPS {
+			set, b = lastSet(b[3:], int(b[1])<<8|int(b[2]))
+			if kind == h265SPS {
 				a = bitstream.PixelAspect(bitstream.H265, set)
 			}
 		}
@@ -32,7 +33,8 @@ func (t *Track) PixelAspect() (width, height int) {
 // what follows it.
 func lastSet(b []byte, n int) (set, rest []byte) {
 	for range n {
-		if set, b = bitstream.NextNAL(b); set == nil {
+		set, b = bitstream.NextNAL(b)
+		if set == nil {
 			return nil, nil
 		}
 	}

@@ -104,7 +104,8 @@ func read(t testing.TB, name string) []byte {
 // annexB splits a stream with start codes into its NAL units.
 func annexB(b []byte) (nals [][]byte) {
 	for part := range bytes.SplitSeq(b, []byte{0, 0, 1}) {
-		if part = bytes.TrimRight(part, "\x00"); len(part) > 0 {
+		part = bytes.TrimRight(part, "\x00")
+		if len(part) > 0 {
 			nals = append(nals, part)
 		}
 	}

@@ -47,7 +47,8 @@ func TestDescriberFollowsParameterSets(t *testing.T) {
 		for from, to := range d.Sets() {
 			kept, at = append(kept, data[at:from]...), to
 		}
-		if kept = append(kept, data[at:]...); (track != nil) != c.change || !bytes.Equal(kept, prefixed(c.kept)) {
+		kept = append(kept, data[at:]...)
+		if (track != nil) != c.change || !bytes.Equal(kept, prefixed(c.kept)) {
 			t.Errorf("frame %d: got %x and %+v, want %s and a change: %v", i, kept, track, c.kept, c.change)
 		}
 	}

@@ -43,7 +43,8 @@ func (a *Assembler) findEnd(now time.Time) frameEnd {
 			a.strayMarker = a.strayMarker || packets[e.last].Marker
 			e.last = e.seen
 		}
-		if e.weight += weight(p); e.weight > maxFrame {
+		e.weight += weight(p)
+		if e.weight > maxFrame {
 			e.last = e.seen
 			return frameTruncated
 		}

@@ -29,7 +29,8 @@ func TestPauseWithinAFrame(t *testing.T) {
 	a.Push(packets[0])
 	units := drain(nil, a, later)
 	a.Push(packets[1])
-	if units = drain(units, a, later); outline(units) != "*K" || units[0].Last != packets[1].Seq {
+	units = drain(units, a, later)
+	if outline(units) != "*K" || units[0].Last != packets[1].Seq {
 		t.Errorf("got %+v, want one frame of both packets", units)
 	}
 	if got := outline(c.run(t, packets[:1])); got != "x" {

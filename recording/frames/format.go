@@ -33,7 +33,8 @@ func videoTrack(codec string, size bitstream.Size, config []byte) *Track {
 // bits packs flags into a byte, with the last flag in the lowest bit.
 func bits(flags ...bool) (b byte) {
 	for _, set := range flags {
-		if b <<= 1; set {
+		b <<= 1
+		if set {
 			b |= 1
 		}
 	}

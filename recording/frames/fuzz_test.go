@@ -61,7 +61,8 @@ func FuzzAssembler(f *testing.F) {
 			if broken && !u.Key || len(u.Data) == 0 {
 				t.Fatalf("frame %+v cannot be decoded", u)
 			}
-			if broken = false; u.Track != nil {
+			broken = false
+			if u.Track != nil {
 				checkAccepted(t, *u.Track)
 			}
 		}

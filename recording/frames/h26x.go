@@ -117,7 +117,8 @@ func (h *h26x) add(u *accessUnit, b []byte) bool {
 	}
 	for b = b[h.header:]; len(b) > 0; {
 		var nal []byte
-		if nal, b = bitstream.NextNAL(b); !h.inspect(u, u.appendUnit(nal)) {
+		nal, b = bitstream.NextNAL(b)
+		if !h.inspect(u, u.appendUnit(nal)) {
 			return false
 		}
 	}

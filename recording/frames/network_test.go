@@ -97,7 +97,8 @@ func decodableFrames(all []frames.Unit, holes []frames.Range) (left []frames.Uni
 	for _, u := range all {
 		hit := slices.ContainsFunc(holes, func(h frames.Range) bool { return h.First <= u.Last && u.First <= h.Last })
 		gone := slices.ContainsFunc(holes, func(h frames.Range) bool { return h.First <= u.First && u.Last <= h.Last })
-		if decodable = !hit && (u.Key || decodable); decodable {
+		decodable = !hit && (u.Key || decodable)
+		if decodable {
 			left = append(left, u)
 		} else if !gone {
 			dropped++

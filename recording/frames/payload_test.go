@@ -153,7 +153,8 @@ func TestSetsBeforeEveryFrameDoNotSuppressKeyframeRequests(t *testing.T) {
 	for _, p := range c.send() {
 		p.Key = p.Payload[0] == 0x67
 		a.Push(p)
-		if drain(nil, a, p.Arrived); p.Marker {
+		drain(nil, a, p.Arrived)
+		if p.Marker {
 			got = append(got, a.NeedKeyframe())
 		}
 	}

@@ -33,7 +33,8 @@ func (vp9) join(packets []*egress.Packet) joinResult {
 		if d.Length == 0 || d.Begin != (start == len(data)) {
 			return joinResult{}
 		}
-		if data = append(data, p.Payload[d.Length:]...); d.End {
+		data = append(data, p.Payload[d.Length:]...)
+		if d.End {
 			for _, size := range frameSizes(data[start:]) {
 				sizes, start = append(sizes, size), start+size
 			}

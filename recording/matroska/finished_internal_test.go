@@ -206,7 +206,8 @@ type fullDisk struct{ left int }
 var errFull = errors.New("no space left")
 
 func (d *fullDisk) Write(b []byte) (int, error) {
-	if d.left -= len(b); d.left < 0 {
+	d.left -= len(b)
+	if d.left < 0 {
 		return 0, errFull
 	}
 	return len(b), nil

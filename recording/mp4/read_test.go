@@ -57,7 +57,8 @@ func randomMovie(seed uint64) *frames.Movie {
 		at := upTo(3 * time.Second)
 		for i := range 1 + random.IntN(100) {
 			f.add(uint8(track), at, 1+random.IntN(40))
-			if at += ms/10 + upTo(60*ms); random.IntN(30) == 0 {
+			at += ms/10 + upTo(60*ms)
+			if random.IntN(30) == 0 {
 				at += upTo(time.Minute)
 			}
 			if n := len(f.Samples); f.Tracks[track].Kind == "video" && i > 0 && random.IntN(3) == 0 {

@@ -23,7 +23,8 @@ type disk struct {
 
 func (d *disk) Write(b []byte) (int, error) {
 	n := min(len(b), d.capacity-len(d.data))
-	if d.data = append(d.data, b[:n]...); n < len(b) {
+	d.data = append(d.data, b[:n]...)
+	if n < len(b) {
 		return n, errFull
 	}
 	return n, nil
@@ -70,7 +71,8 @@ func TestNeighboursAreReadTogether(t *testing.T) {
 	for i := range int64(1024) {
 		m.Samples = append(m.Samples, frames.Sample{Time: time.Duration(i) * 10 * ms, Track: uint8(i % 2), Offset: i << 10, Size: 1 << 10})
 	}
-	if write(t, m); source.reads != 4 {
+	write(t, m)
+	if source.reads != 4 {
 		t.Errorf("got %d reads, want 4 of 256 KiB", source.reads)
 	}
 }

@@ -149,7 +149,8 @@ func TestTracksAreInterleaved(t *testing.T) {
 	f.steady(1, 2300*ms, 500, 50)
 	var latest time.Duration
 	for _, s := range read(t, write(t, &f.Movie)).Samples {
-		if latest = max(latest, s.Time); latest-s.Time >= 500*ms {
+		latest = max(latest, s.Time)
+		if latest-s.Time >= 500*ms {
 			t.Fatalf("the sample at %s lies after that at %s", s.Time, latest)
 		}
 	}

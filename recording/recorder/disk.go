@@ -76,7 +76,8 @@ func (d *disk) put(j job) {
 	d.size.Add(j.size)
 	d.addWaiting(j.size)
 	d.mu.Lock()
-	if d.jobs = append(d.jobs, j); len(d.jobs) > maxJobs && d.err == nil {
+	d.jobs = append(d.jobs, j)
+	if len(d.jobs) > maxJobs && d.err == nil {
 		d.err = errHung
 	}
 	d.mu.Unlock()

@@ -71,7 +71,8 @@ func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, 
 		since = o.Since
 	}
 	var err error
-	if in.asm, err = frames.New(in.config); err != nil {
+	in.asm, err = frames.New(in.config)
+	if err != nil {
 		return nil, err
 	}
 	var after uint64
@@ -193,7 +194,8 @@ func (in *input) add(u frames.Unit, now time.Time) {
 		in.addHole(spool.Hole{Reason: spool.Jump}, now)
 	}
 	u.Time = in.clock.extend(uint32(u.Time), u.Arrived)
-	if in.stale = in.r.disk.isBacklogged() || in.stale && !u.Key; in.stale {
+	in.stale = in.r.disk.isBacklogged() || in.stale && !u.Key
+	if in.stale {
 		in.addHole(spool.Hole{Reason: spool.Disk, Frames: 1}, now)
 		return
 	}

@@ -92,7 +92,8 @@ func TestDiskFallsBehind(t *testing.T) {
 		}
 		s, dropped := f.Streams[0], 0
 		for _, h := range s.Holes {
-			if dropped += h.Frames; h.Reason != spool.Disk || h.Before != len(s.Frames)-30 || !s.Frames[h.Before].Key {
+			dropped += h.Frames
+			if h.Reason != spool.Disk || h.Before != len(s.Frames)-30 || !s.Frames[h.Before].Key {
 				t.Fatalf("got the hole %+v among %d frames, want it before the last keyframe", h, len(s.Frames))
 			}
 		}
@@ -148,7 +149,8 @@ func TestBacklogIsFreedWhenMemoryIsUsedUp(t *testing.T) {
 		stall(r, time.Minute)
 		send(time.Second)
 		testledger.Fill(t, ledger, "demo")
-		if synctest.Wait(); r.disk.account.Size() > 1 { // the frame that is being written
+		synctest.Wait()
+		if r.disk.account.Size() > 1 { // the frame that is being written
 			t.Errorf("got %d bytes that wait for the disk, want none", r.disk.account.Size())
 		}
 		if res := r.Wait(); res.Cause != Disk || !errors.Is(res.Err, memory.ErrShort) {

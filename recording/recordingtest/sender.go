@@ -69,7 +69,8 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 		if s.Edit != nil {
 			s.Edit(at, &f)
 		}
-		if sequence += f.Skip; f.Data != nil {
+		sequence += f.Skip
+		if f.Data != nil {
 			var packets []*rtp.Packet
 			payloads := payloader.Payload(1200, f.Data)
 			for i, b := range payloads {

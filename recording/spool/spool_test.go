@@ -109,7 +109,8 @@ func TestNewFileOnTrackChange(t *testing.T) {
 		for _, s := range f.Streams {
 			ids = append(ids, s.ID)
 		}
-		if got = append(got, slices.Sorted(slices.Values(ids))); !f.Whole {
+		got = append(got, slices.Sorted(slices.Values(ids)))
+		if !f.Whole {
 			t.Errorf("%s has no end marker", name)
 		}
 	}

@@ -179,7 +179,8 @@ func (w *Writer) earliest(cursors []cursor) (first *cursor, at time.Duration) {
 }
 
 func (w *Writer) put(c matroska.Cluster, note clusterNote) (err error) {
-	if c.Note, err = json.Marshal(note); err != nil {
+	c.Note, err = json.Marshal(note)
+	if err != nil {
 		return fmt.Errorf("spool: %w", err)
 	}
 	w.newest, w.dirty = c.Time, true

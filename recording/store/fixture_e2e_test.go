@@ -59,7 +59,8 @@ func (r *fixture) put() store.Object {
 	r.t.Helper()
 	u := r.upload
 	u.Trouble = func(err error, _ time.Duration) {
-		if r.failures = append(r.failures, err); len(r.failures) > 50 {
+		r.failures = append(r.failures, err)
+		if len(r.failures) > 50 {
 			r.t.Fatalf("the upload makes no progress: first %v; last %v", r.failures[0], err)
 		}
 	}

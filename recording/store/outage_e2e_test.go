@@ -32,7 +32,8 @@ func TestE2EStoreDown(t *testing.T) {
 	var back time.Time
 	failures := 0
 	r.upload.Trouble = func(err error, next time.Duration) {
-		if failures++; failures == 1 {
+		failures++
+		if failures == 1 {
 			back = time.Now().Add(outage)
 			time.AfterFunc(outage, r.Up)
 		}

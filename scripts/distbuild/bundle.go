@@ -63,7 +63,8 @@ func generate(r release, work string) (map[string][]byte, error) {
 	for name, args := range generatedFiles {
 		cmd := exec.Command(program, args...)
 		cmd.Env = []string{} // the caller's settings must not reach the output
-		if files[name], err = output(cmd); err != nil {
+		files[name], err = output(cmd)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +88,8 @@ func newBundle(r release, p platform, generated map[string][]byte, work string) 
 		}
 	}
 	for name, source := range sources {
-		if b.files[name], err = os.ReadFile(source); err != nil {
+		b.files[name], err = os.ReadFile(source)
+		if err != nil {
 			return b, err
 		}
 	}

@@ -53,7 +53,8 @@ func collectLicenses(p platform) ([]byte, error) {
 			}
 		}
 	}
-	if texts["hls.js (npm): LICENSE"], err = os.ReadFile("web/third_party/hls.js.LICENSE.txt"); err != nil {
+	texts["hls.js (npm): LICENSE"], err = os.ReadFile("web/third_party/hls.js.LICENSE.txt")
+	if err != nil {
 		return nil, err
 	}
 	all := []byte(licensesHeader)
@@ -77,7 +78,8 @@ func findLicenses(root, dir string) (map[string][]byte, error) {
 				continue
 			}
 			name := filepath.Join(dir, entry.Name())
-			if found[filepath.ToSlash(name[len(root)+1:])], err = os.ReadFile(name); err != nil {
+			found[filepath.ToSlash(name[len(root)+1:])], err = os.ReadFile(name)
+			if err != nil {
 				return nil, err
 			}
 		}

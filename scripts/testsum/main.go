@@ -71,7 +71,8 @@ func main() {
 func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzPlan, figures *regexp.Regexp, skippedFile string) (failed int, err error) {
 	stages := make([]stage, len(operands))
 	for i, operand := range operands {
-		if stages[i], err = parseStage(operand); err != nil {
+		stages[i], err = parseStage(operand)
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -253,7 +254,8 @@ func isDeadlineRace(test string, output []string) bool {
 	}
 	matches := 0
 	for _, line := range output {
-		switch line = strings.TrimSpace(line); {
+		line = strings.TrimSpace(line)
+		switch {
 		case line == "context deadline exceeded":
 			matches++
 		case line == "", strings.HasPrefix(line, "fuzz: "), strings.HasPrefix(line, "=== RUN "), strings.HasPrefix(line, "--- FAIL: "):

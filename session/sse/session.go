@@ -153,7 +153,8 @@ func (s *Session) open(types []Type) (secret string, err error) {
 // openLink returns the stream of the Link URL, creating it on first use.
 func (s *Session) openLink() (x *stream, err error) {
 	s.mu.Lock()
-	switch x = s.streams[""]; {
+	x = s.streams[""]
+	switch {
 	case s.ended:
 		err = session.ErrNotFound
 	case x == nil:

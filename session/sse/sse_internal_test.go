@@ -86,7 +86,8 @@ func TestQueueKeepsNewestEvents(t *testing.T) {
 	if want := text(2*10+1, Reconnect, `{"url":"10"}`); len(got) != maxQueue || got[0] != want {
 		t.Errorf("got %d events starting with %q, want %d from %q", len(got), got[0], maxQueue, want)
 	}
-	if got, _ = read(s, ""); len(got) != 0 {
+	got, _ = read(s, "")
+	if len(got) != 0 {
 		t.Errorf("sent again: %q", got)
 	}
 }
@@ -122,7 +123,8 @@ func TestStatesReplaceOlderOnes(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	late := openStream(t, v, advertised...)
-	if got, _ = read(late, ""); !slices.Equal(got, []string{text(5, active, "{}"), text(6, layers, `{"1":[2]}`)}) {
+	got, _ = read(late, "")
+	if !slices.Equal(got, []string{text(5, active, "{}"), text(6, layers, `{"1":[2]}`)}) {
 		t.Errorf("a late stream begins with %q", got)
 	}
 	setInactive(t, v)
@@ -133,7 +135,8 @@ func TestStatesReplaceOlderOnes(t *testing.T) {
 		}
 	}
 	stand(t, v, active, struct{}{})
-	if got, _ = read(openStream(t, v, layers), ""); len(got) != 0 {
+	got, _ = read(openStream(t, v, layers), "")
+	if len(got) != 0 {
 		t.Errorf("got %q, want no layers of the previous publication", got)
 	}
 }
@@ -193,7 +196,8 @@ func TestStreamsEndWithTheSession(t *testing.T) {
 	}
 	stand(t, v, active, struct{}{})
 	emit(t, v, Reconnect, Move{})
-	if got, _ = read(s, ""); len(got) != 0 {
+	got, _ = read(s, "")
+	if len(got) != 0 {
 		t.Errorf("after the end: %q", got)
 	}
 	if _, err := v.open(advertised); !errors.Is(err, session.ErrNotFound) {

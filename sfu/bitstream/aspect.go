@@ -115,7 +115,8 @@ func (r *bitReader) skipShortTermSets() bool {
 			}
 			continue
 		}
-		if pictures = uint64(r.golomb()) + uint64(r.golomb()); pictures > maxPictures {
+		pictures = uint64(r.golomb()) + uint64(r.golomb())
+		if pictures > maxPictures {
 			return false
 		}
 		for range pictures {

@@ -30,7 +30,8 @@ func av1Sequence(b []byte) []byte {
 		length := len(b)
 		if i != count {
 			var used int
-			if length, used = leb128(b); used == 0 {
+			length, used = leb128(b)
+			if used == 0 {
 				return nil
 			}
 			b = b[used:]

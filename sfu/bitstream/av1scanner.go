@@ -10,7 +10,8 @@ func (s *Scanner) scanAV1(c *Content, b []byte) {
 	for i := 1; len(b) > 0; i++ {
 		length, used := len(b), 0
 		if i != count { // the last of count elements has no length field
-			if length, used = leb128(b); used == 0 || used+length > len(b) {
+			length, used = leb128(b)
+			if used == 0 || used+length > len(b) {
 				c.Part, s.part, s.unit = Picture, Picture, s.unit[:0]
 				return
 			}

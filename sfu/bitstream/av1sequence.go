@@ -19,7 +19,8 @@ func ParseAV1Sequence(payload []byte) (s AV1Sequence, ok bool) {
 	r := bitReader{b: payload}
 	s.Profile = uint8(r.read(3))
 	r.skip(1) // still_picture
-	if s.Reduced = r.flag(); s.Reduced {
+	s.Reduced = r.flag()
+	if s.Reduced {
 		s.Level = uint8(r.read(5))
 	} else {
 		s.operatingPoints(&r)
@@ -41,7 +42,8 @@ func (s *AV1Sequence) operatingPoints(r *bitReader) {
 		if r.flag() {
 			r.golomb() // uvlc has the same form (section 4.10.3)
 		}
-		if model = r.flag(); model {
+		model = r.flag()
+		if model {
 			delayBits = int(r.read(5)) + 1
 			r.skip(32 + 5 + 5)
 		}

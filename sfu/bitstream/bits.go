@@ -37,7 +37,8 @@ func (r *bitReader) skip(n int) {
 func (r *bitReader) golomb() uint32 {
 	zeros := 0
 	for r.bit() == 0 {
-		if zeros++; zeros > 31 || r.overrun {
+		zeros++
+		if zeros > 31 || r.overrun {
 			r.overrun = true
 			return 0
 		}

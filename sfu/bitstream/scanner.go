@@ -101,7 +101,8 @@ func (s *Scanner) scanH265(c *Content, b []byte) {
 func (s *Scanner) aggregate(c *Content, b []byte) {
 	for len(b) > 0 {
 		var nal []byte
-		if nal, b = NextNAL(b); nal == nil {
+		nal, b = NextNAL(b)
+		if nal == nil {
 			c.Part = Picture
 			return
 		}

@@ -31,7 +31,8 @@ func ParseVP8(b []byte) (d VP8Header) {
 				return d
 			}
 			d.PictureID, d.Long = at, b[at]&0x80 != 0
-			if at++; d.Long {
+			at++
+			if d.Long {
 				at++
 			}
 		}
@@ -88,7 +89,8 @@ func ParseVP9(b []byte) (d VP9Header) {
 			return d
 		}
 		d.Temporal, d.Spatial, d.Up = int(b[at]>>5), int(b[at]>>1&0x07), b[at]&0x10 != 0
-		if at++; flags&f == 0 {
+		at++
+		if flags&f == 0 {
 			d.TL0 = at
 			at++
 		}
@@ -106,7 +108,8 @@ func ParseVP9(b []byte) (d VP9Header) {
 		}
 	}
 	if flags&v != 0 {
-		if at = d.structure(b, at); at == 0 {
+		at = d.structure(b, at)
+		if at == 0 {
 			return d
 		}
 	}

@@ -127,7 +127,8 @@ func TestCloseSendsEventsInOrder(t *testing.T) {
 	if n := weakAcks.Hits(); n > 0 {
 		t.Errorf("%d requests did not wait for all replicas", n)
 	}
-	if x, _ = open(t, cfg); x.Stats().Records != 0 {
+	x, _ = open(t, cfg)
+	if x.Stats().Records != 0 {
 		t.Errorf("got %+v after a restart, want an empty outbox", x.Stats())
 	}
 }

@@ -112,7 +112,8 @@ func TestCompression(t *testing.T) {
 			// A batch that compression would not shrink is sent as it is.
 			refuseBatches(broker, kerr.UnsupportedForMessageFormat, func(b kmsg.RecordBatch) bool { return b.Attributes&7 != 0 && b.Attributes&7 != codec })
 			cfg, log := testConfig(t, broker.ListenAddrs()...)
-			if cfg.Compression = "gzip"; name == "gzip" {
+			cfg.Compression = "gzip"
+			if name == "gzip" {
 				cfg.Compression = "snappy"
 			}
 			if err := cfg.Probe(t.Context()); err == nil || Diagnose(err).Name != "compression" {

@@ -62,7 +62,8 @@ func (x *Exporter) bisect(ctx context.Context, records []diskqueue.Record, s *se
 		return err
 	case len(records) == 1:
 		s.refused, s.err = append(s.refused, records[0]), err
-		if s.inARow++; s.inARow >= maxRefusals && !s.full {
+		s.inARow++
+		if s.inARow >= maxRefusals && !s.full {
 			return err
 		}
 		return nil

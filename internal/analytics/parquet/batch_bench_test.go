@@ -15,7 +15,8 @@ func BenchmarkBatch(b *testing.B) {
 	for e := range analyticstest.Events(analyticstest.Month()) {
 		data, err := json.Marshal(e)
 		must(b, err)
-		if records = append(records, data); len(records) == maxBatchEvents {
+		records = append(records, data)
+		if len(records) == maxBatchEvents {
 			break
 		}
 	}

@@ -26,7 +26,8 @@ func (b bucket) put(ctx context.Context, key, file string) error {
 	_, err := b.store.Put(ctx, store.Upload{
 		Key: key, File: file, Type: "application/vnd.apache.parquet",
 		Trouble: func(err error, _ time.Duration) {
-			if failures++; failures == uploadAttempts {
+			failures++
+			if failures == uploadAttempts {
 				failure = err
 				cancel()
 			}

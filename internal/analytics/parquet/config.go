@@ -96,7 +96,8 @@ func withDefaultPrefix(location string) string {
 	if u.Scheme == "s3" {
 		path = u.Host + path
 	}
-	if path = strings.Trim(path, "/"); path == "" || strings.Contains(path, "/") {
+	path = strings.Trim(path, "/")
+	if path == "" || strings.Contains(path, "/") {
 		return location
 	}
 	return u.JoinPath(defaultPrefix).String()

@@ -79,7 +79,8 @@ func start(cfg Config, dest destination) (x *Exporter, err error) {
 		return nil, err
 	}
 	x = &Exporter{cfg: cfg, dest: dest, flushes: make(chan chan error), stopped: make(chan struct{})}
-	if x.batch, err = findBatch(cfg.Outbox); err != nil {
+	x.batch, err = findBatch(cfg.Outbox)
+	if err != nil {
 		return nil, err
 	}
 	x.queue, err = diskqueue.OpenQueue(diskqueue.QueueConfig{Path: filepath.Join(cfg.Outbox, "queue.db"), MaxBytes: cfg.MaxBacklog, Log: cfg.Log, SharedSpace: cfg.SharedSpace})
@@ -156,7 +157,8 @@ func (x *Exporter) run(ctx context.Context) {
 		for flush != nil && err == nil && x.queue.Stats().Records > 0 {
 			err = x.export(ctx)
 		}
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		}
 		x.report(ctx, err)
@@ -215,7 +217,8 @@ func (x *Exporter) export(ctx context.Context) error {
 		if b == nil {
 			return err
 		}
-		if x.batch = b; unreadable > 0 {
+		x.batch = b
+		if unreadable > 0 {
 			x.unreadable.Add(unreadable)
 			x.cfg.Log.Warn("damaged analytics events dropped", "events", unreadable)
 		}

@@ -39,7 +39,8 @@ func TestKilledAtRandom(t *testing.T) {
 		// The delay grows, so that a slow machine also finishes.
 		kill := time.AfterFunc(time.Duration(random.IntN(20_000+kills*500))*time.Microsecond, func() { _ = cmd.Process.Kill() })
 		err = cmd.Wait()
-		if kill.Stop(); err == nil {
+		kill.Stop()
+		if err == nil {
 			break
 		}
 		if cmd.ProcessState.Exited() {

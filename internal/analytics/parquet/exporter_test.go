@@ -145,7 +145,8 @@ func fillQueue(t *testing.T, outbox string, from, to int, step time.Duration) *d
 	for n := from; n < to; n++ {
 		data, err := json.Marshal(event(n, step))
 		must(t, err)
-		if q.Put(data); n%10_000 == 0 || n == to-1 {
+		q.Put(data)
+		if n%10_000 == 0 || n == to-1 {
 			must(t, q.Sync(t.Context()))
 		}
 	}

@@ -34,7 +34,8 @@ func createFile(name string) (*file, error) {
 }
 
 func (f *file) add(e *schema.Event) error {
-	if f.rows = append(f.rows, newRow(e)); len(f.rows) < rowsPerWrite {
+	f.rows = append(f.rows, newRow(e))
+	if len(f.rows) < rowsPerWrite {
 		return nil
 	}
 	return f.writeRows()

@@ -65,11 +65,13 @@ func generateMonth(t *testing.T) *month {
 			t.Cleanup(func() { must(t, errors.Join(n.rollups.Close(), n.exporter.Close())) })
 			m.nodes[e.Node] = n
 		}
-		if n.pending = append(n.pending, e); len(n.pending) == 20_000 {
+		n.pending = append(n.pending, e)
+		if len(n.pending) == 20_000 {
 			n.flush(t)
 		}
 		m.events++
-		if rooms[e.Room]++; e.Room != "" && (m.busiestRoom == "" || rooms[e.Room] > rooms[m.busiestRoom]) {
+		rooms[e.Room]++
+		if e.Room != "" && (m.busiestRoom == "" || rooms[e.Room] > rooms[m.busiestRoom]) {
 			m.busiestRoom = e.Room
 		}
 	}
@@ -154,7 +156,8 @@ func (m *month) recount(t *testing.T, queries []rollup.Query) map[string][]rollu
 	for i, name := range names {
 		var rows []struct{ Items []rollup.Item }
 		must(t, json.Unmarshal(results[i+1], &rows))
-		if items[name] = rows[0].Items; len(items[name]) == 0 {
+		items[name] = rows[0].Items
+		if len(items[name]) == 0 {
 			t.Fatalf("%s: the recount is empty", name)
 		}
 	}
@@ -232,7 +235,8 @@ func (c *comparison) compare(what string, rollups, recount rollup.Metrics) {
 		}
 		if inGot != inWant || math.Abs(g-w) > tolerance*w {
 			c.t.Errorf("%s: %s is %v (present: %t), but the recount gives %v (present: %t)", what, name, g, inGot, w, inWant)
-			if c.differences++; c.differences == 20 {
+			c.differences++
+			if c.differences == 20 {
 				c.t.FailNow()
 			}
 		}

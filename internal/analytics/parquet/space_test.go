@@ -28,7 +28,8 @@ func TestBatchFitsTheDisk(t *testing.T) {
 	must(t, queue.Sync(t.Context()))
 	for size, want := range map[string]int64{"32m": perMiB, "66m": 2 * perMiB, "128m": events} {
 		b, _, err := writeBatch(t.Context(), testenv.SmallDisk(t, size), queue)
-		if must(t, err); b.events != want {
+		must(t, err)
+		if b.events != want {
 			t.Errorf("a disk of %s: got a batch of %d events, want %d", size, b.events, want)
 		}
 	}

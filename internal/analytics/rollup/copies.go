@@ -58,7 +58,8 @@ func (s *Store) Export(id string, since uint64, cursor []byte) (page, next []byt
 		version, start := o.rowsVersion, []byte{byte(dayTotals)}
 		if len(cursor) > 0 {
 			d := decoder{data: cursor}
-			if version, start = d.int(), d.bytes(); d.err != nil {
+			version, start = d.int(), d.bytes()
+			if d.err != nil {
 				return d.err
 			}
 		}

@@ -85,7 +85,8 @@ func TestCopiesCountOnce(t *testing.T) {
 	if a.Merge(b) == nil {
 		t.Error("an origin merges with its copy")
 	}
-	if q.Origins = []string{}; len(summarize(t, q, holder).Items) != 0 {
+	q.Origins = []string{}
+	if len(summarize(t, q, holder).Items) != 0 {
 		t.Error("a query without origins has items")
 	}
 }

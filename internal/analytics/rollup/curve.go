@@ -46,14 +46,17 @@ func decodeSteps(dst []step, encoded []byte) []step {
 			v, i = v&0x7f|next<<7, i+1+int(more)
 		} else {
 			d := decoder{data: encoded[i:]}
-			if v = d.int(); v&stepUp != 0 {
+			v = d.int()
+			if v&stepUp != 0 {
 				change = d.int()
 			}
-			if i = len(encoded) - len(d.data); d.err != nil {
+			i = len(encoded) - len(d.data)
+			if d.err != nil {
 				break
 			}
 		}
-		if second += v >> 2; second > secondsPerDay {
+		second += v >> 2
+		if second > secondsPerDay {
 			break
 		}
 		dst = append(dst, step{int32(second), int32(change * (1 - 2*(v&stepDownOne)))})
@@ -128,8 +131,10 @@ func (s *stepSorter) peakOfSum(curves []curve) (peak int64, exact bool) {
 	days, i := s.days[:0], 0
 	for _, c := range curves {
 		// Each origin lists its days in the same order, so the next entry is usually the one.
-		if i++; i >= len(days) || days[i].day != c.day {
-			if i = slices.IndexFunc(days, func(d dayBound) bool { return d.day == c.day }); i < 0 {
+		i++
+		if i >= len(days) || days[i].day != c.day {
+			i = slices.IndexFunc(days, func(d dayBound) bool { return d.day == c.day })
+			if i < 0 {
 				i, days = len(days), append(days, dayBound{day: c.day})
 			}
 		}
@@ -153,7 +158,8 @@ func (s *stepSorter) peakOfSum(curves []curve) (peak int64, exact bool) {
 			if c.day != d.day {
 				continue
 			}
-			if s.decoded = decodeSteps(s.decoded, c.steps); len(c.steps) == 0 {
+			s.decoded = decodeSteps(s.decoded, c.steps)
+			if len(c.steps) == 0 {
 				unplaced += c.peak
 			}
 		}

@@ -52,7 +52,8 @@ func (f *file) prepare() error {
 		if found > format {
 			return fmt.Errorf("%w: %d, and this release reads %d", ErrNewerFormat, found, format)
 		}
-		if f.id = string(meta.Get([]byte(idKey))); found != format || f.id == "" || tx.Bucket([]byte(originsBucket)) == nil {
+		f.id = string(meta.Get([]byte(idKey)))
+		if found != format || f.id == "" || tx.Bucket([]byte(originsBucket)) == nil {
 			return boltfile.ErrDamaged
 		}
 		_, err := allOrigins(tx)

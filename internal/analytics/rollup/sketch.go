@@ -90,7 +90,8 @@ func (s *sketch) addEncoded(d *decoder) {
 		} else {
 			gap, count = d.int(), d.int()
 		}
-		if index += gap; index < 0 || index > maxBucket {
+		index += gap
+		if index < 0 || index > maxBucket {
 			d.fail()
 			return
 		}
@@ -109,7 +110,8 @@ func (s sketch) count() (n int64) {
 func (s sketch) percentile(percent int64) *int64 {
 	rank := (s.count()*percent + 99) / 100
 	for _, b := range s {
-		if rank -= b.count; rank <= 0 {
+		rank -= b.count
+		if rank <= 0 {
 			return new(int64(math.Round(2 * math.Pow(sketchBase, float64(b.index)) / (sketchBase + 1))))
 		}
 	}

@@ -92,7 +92,8 @@ func Open(cfg Config) (*Store, error) {
 		sorter: new(stepSorter), freeSpace: diskspace.Free, pending: new(batch), warned: map[string]time.Time{},
 	}
 	var err error
-	if s.file, err = s.openOrSetAside(); err != nil {
+	s.file, err = s.openOrSetAside()
+	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", cfg.Path, err)
 	}
 	// The limits may be lower than in the last run.

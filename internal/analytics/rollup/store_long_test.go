@@ -42,7 +42,8 @@ func TestSmallFileUnderSteadyLoad(t *testing.T) {
 	s := open(t, Config{MaxSize: MinSize, OnDrop: func(n int) { t.Errorf("dropped %d events", n) }})
 	events := generate(20_000, 10*day)
 	for i, e := range events {
-		if s.Put(e); i%50 == 0 {
+		s.Put(e)
+		if i%50 == 0 {
 			must(t, s.Flush())
 		}
 		if i%1000 == 0 && s.Stats().Size > MinSize {

@@ -188,7 +188,8 @@ func TestSlowDiskBlocksNeitherPutNorQuery(t *testing.T) {
 	defer close(release)
 	room := strings.Repeat("r", maxLabel)
 	for i := 0; dropped == 0; i++ {
-		if s.Put(started(room, epoch.Add(time.Duration(i)*time.Minute))); i > 100_000 {
+		s.Put(started(room, epoch.Add(time.Duration(i)*time.Minute)))
+		if i > 100_000 {
 			t.Fatal("the waiting sums are not bounded")
 		}
 	}

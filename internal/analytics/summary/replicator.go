@@ -97,7 +97,8 @@ func (r *Replicator) Run(ctx context.Context) {
 		if err == nil {
 			failures = 0
 		} else {
-			if failures++; failures == 3 { // the first ones are normal while a node starts or stops
+			failures++
+			if failures == 3 { // the first ones are normal while a node starts or stops
 				r.cfg.Log.Warn("failed to copy roll-ups to other nodes, will retry", "err", err)
 			}
 			again = time.After(retry.Backoff(time.Second, maxRetryDelay, failures))
@@ -289,7 +290,8 @@ func (r *Replicator) spread(ctx context.Context, o rollup.Origin, peers []cluste
 			continue
 		}
 		isSafe = isSafe || peer.State == cluster.Up
-		if current++; current == copies {
+		current++
+		if current == copies {
 			return isSafe, nil
 		}
 	}

@@ -41,17 +41,21 @@ type Request struct {
 
 // ParseRequest reads the query parameters of a request. An empty one has its default.
 func ParseRequest(query url.Values, now time.Time) (r Request, err error) {
-	if r.From, r.To, err = parseRange(query.Get("from"), query.Get("to"), now); err != nil {
+	r.From, r.To, err = parseRange(query.Get("from"), query.Get("to"), now)
+	if err != nil {
 		return r, err
 	}
-	if r.Room = query.Get("room"); r.Room != "" && !name.Valid(r.Room) {
+	r.Room = query.Get("room")
+	if r.Room != "" && !name.Valid(r.Room) {
 		return r, malformed("room must be 1 to 64 of A-Z a-z 0-9 . _ - and must not begin with a dot.")
 	}
-	if r.By = cmp.Or(rollup.Grouping(query.Get("by")), rollup.ByRoom); !slices.Contains(groupings, r.By) {
+	r.By = cmp.Or(rollup.Grouping(query.Get("by")), rollup.ByRoom)
+	if !slices.Contains(groupings, r.By) {
 		return r, malformed("by must be room, node, region, country, client, device, protocol, minute, hour or day.")
 	}
 	format := query.Get("format")
-	if r.CSV = format == "csv"; !r.CSV && format != "json" && format != "" {
+	r.CSV = format == "csv"
+	if !r.CSV && format != "json" && format != "" {
 		return r, malformed("format must be json or csv.")
 	}
 	r.Limit = defaultLimit
@@ -59,7 +63,8 @@ func ParseRequest(query url.Values, now time.Time) (r Request, err error) {
 		r.Limit = rollup.MaxItems
 	}
 	if text := query.Get("limit"); text != "" {
-		if r.Limit, err = strconv.Atoi(text); err != nil || r.Limit < 1 || r.Limit > rollup.MaxItems {
+		r.Limit, err = strconv.Atoi(text)
+		if err != nil || r.Limit < 1 || r.Limit > rollup.MaxItems {
 			return r, malformed("limit must be 1 to %d.", rollup.MaxItems)
 		}
 	}
@@ -78,7 +83,8 @@ func parseRange(fromText, toText string, now time.Time) (from, to time.Time, err
 			return from, to, malformed(want, "to")
 		}
 	}
-	if from = clamp(to.Add(-defaultRange)); fromText != "" {
+	from = clamp(to.Add(-defaultRange))
+	if fromText != "" {
 		from, ok = parseTime(fromText, now, 0)
 	}
 	switch {

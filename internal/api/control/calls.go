@@ -56,7 +56,8 @@ func (h *Calls) place(w http.ResponseWriter, r *api.Request) (err error) {
 	if err := r.ReadJSON(w, &request); err != nil {
 		return err
 	}
-	if request.Idempotency, err = idempotentRequest(w, r); err != nil {
+	request.Idempotency, err = idempotentRequest(w, r)
+	if err != nil {
 		return err
 	}
 	request.From, request.Name = r.Caller.Identity, r.Caller.Name

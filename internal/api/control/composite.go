@@ -26,7 +26,8 @@ type compositeView struct {
 
 // recorderOrSignedComposite is recorderOrSigned for the composite.
 func recorderOrSignedComposite(a *access.Authority, r *api.Request) error {
-	if r.Signed = a.Files.Valid(r.URL.Query(), r.Param("recording"), strconv.Itoa(compositePart)); r.Signed {
+	r.Signed = a.Files.Valid(r.URL.Query(), r.Param("recording"), strconv.Itoa(compositePart))
+	if r.Signed {
 		return nil
 	}
 	return api.InSomeRoom(auth.Record)(a, r)

@@ -65,7 +65,8 @@ func (h *Drain) start(w http.ResponseWriter, r *api.Request) error {
 	request := drain.Request{Deadline: h.Drainer.Settings().Deadline, Kick: body.Publishers == "kick"}
 	if body.Deadline != "" {
 		var err error
-		if request.Deadline, err = time.ParseDuration(body.Deadline); err != nil || request.Deadline < 0 {
+		request.Deadline, err = time.ParseDuration(body.Deadline)
+		if err != nil || request.Deadline < 0 {
 			return problem.InvalidField("deadline must be a duration such as 300s or 5m.")
 		}
 	}

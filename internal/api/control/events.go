@@ -159,7 +159,8 @@ func (h *Events) postMessage(w http.ResponseWriter, r *api.Request) error {
 
 // send sends the caller's message.
 func (h *Events) send(r *api.Request, d events.Draft) (e events.Event, err error) {
-	if d.From, err = participantOf(r); err != nil {
+	d.From, err = participantOf(r)
+	if err != nil {
 		return e, err
 	}
 	d.Identity, d.Name, d.Claimed, d.Sender = r.Caller.Identity, r.Caller.Name, r.Caller.Claimed, senderOf(r)

@@ -55,7 +55,8 @@ func (p preconditions) noneMatchTags() []string {
 // tags splits a header at commas. That may split a foreign tag, which matches nothing either way.
 func (p preconditions) tags(header string) (tags []string) {
 	for tag := range strings.SplitSeq(strings.Join(p[header], ","), ",") {
-		if tag = strings.TrimSpace(tag); tag != "" {
+		tag = strings.TrimSpace(tag)
+		if tag != "" {
 			tags = append(tags, tag)
 		}
 	}

@@ -50,7 +50,8 @@ func (h *Recordings) Routes() []api.Route {
 // recorderOrSigned accepts a URL that is signed for the path's part, or a caller that may
 // record some room. withRecording checks the room.
 func recorderOrSigned(a *access.Authority, r *api.Request) error {
-	if r.Signed = a.Files.Valid(r.URL.Query(), r.Param("recording"), r.Param("part")); r.Signed {
+	r.Signed = a.Files.Valid(r.URL.Query(), r.Param("recording"), r.Param("part"))
+	if r.Signed {
 		return nil
 	}
 	return api.InSomeRoom(auth.Record)(a, r)
@@ -112,14 +113,16 @@ func (h *Recordings) viewer(r *api.Request) func(recording.Manifest) recordingVi
 		view := recordingView{Manifest: m, Parts: []partView{}}
 		sign := func(part int) (query string) {
 			if signErr == nil {
-				if query, signErr = h.Signer.Sign(ctx, r.Caller, m.Room, m.ID, part); signErr != nil {
+				query, signErr = h.Signer.Sign(ctx, r.Caller, m.Room, m.ID, part)
+				if signErr != nil {
 					h.Log.Warn("recording URLs cannot be signed and need a token", "err", signErr)
 				}
 			}
 			return query
 		}
 		if c := m.Composite; c != nil {
-			if view.Composite = (&compositeView{Composite: *c}); c.State == recording.CompositeReady {
+			view.Composite = (&compositeView{Composite: *c})
+			if c.State == recording.CompositeReady {
 				view.Composite.URL = h.Service.CompositeURL(m.ID) + sign(compositePart)
 			}
 		}

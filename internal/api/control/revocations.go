@@ -144,7 +144,8 @@ func (h *Revocations) list(w http.ResponseWriter, r *api.Request) error {
 	for more := true; more && len(visible) < span.Count; {
 		batch := h.Registry.RevocationsAfter(span.After, span.Count)
 		for _, revocation := range batch {
-			if span.After = revocation.ID; allowsRoomOrAll(r.Caller, revocation.Room, auth.Admin) {
+			span.After = revocation.ID
+			if allowsRoomOrAll(r.Caller, revocation.Room, auth.Admin) {
 				visible = append(visible, revocation)
 			}
 		}

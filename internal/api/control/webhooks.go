@@ -118,7 +118,8 @@ func (h *Webhooks) replay(w http.ResponseWriter, r *api.Request) error {
 func (h *Webhooks) replayAll(w http.ResponseWriter, _ *api.Request) (err error) {
 	var response replayResponse
 	if h.Outbox.Local != nil {
-		if response.Replayed, err = h.Outbox.Local.ReplayAll(); err != nil {
+		response.Replayed, err = h.Outbox.Local.ReplayAll()
+		if err != nil {
 			return err
 		}
 	}

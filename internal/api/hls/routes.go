@@ -224,7 +224,8 @@ func (h *Handlers) url(w http.ResponseWriter, r *api.Request) error {
 	life := access.MaxPlaylistKeyLife
 	if ttl, given := r.URL.Query()["ttl"]; given {
 		seconds, err := strconv.ParseUint(strings.Join(ttl, ","), 10, 32)
-		if life = time.Duration(seconds) * time.Second; err != nil || life == 0 || life > access.MaxPlaylistKeyLife {
+		life = time.Duration(seconds) * time.Second
+		if err != nil || life == 0 || life > access.MaxPlaylistKeyLife {
 			return problem.Newf("query-malformed", "ttl must be a number of seconds from 1 to %.0f.", access.MaxPlaylistKeyLife.Seconds())
 		}
 	}

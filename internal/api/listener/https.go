@@ -97,7 +97,8 @@ func (c *Config) proxiedOverTLS(r *http.Request) bool {
 	}
 	// Each proxy of a chain may add a value, and Traefik sends wss for a WebSocket.
 	for scheme := range strings.SplitSeq(strings.ToLower(r.Header.Get("X-Forwarded-Proto")), ",") {
-		if scheme = strings.TrimSpace(scheme); scheme != "https" && scheme != "wss" {
+		scheme = strings.TrimSpace(scheme)
+		if scheme != "https" && scheme != "wss" {
 			return false
 		}
 	}

@@ -77,7 +77,8 @@ func (h *HTTP) listen() (err error) {
 	if h.cfg.TLS {
 		protocol = ports.HTTPS
 	}
-	if h.public, err = h.Ports.Listen(protocol, h.cfg.Address); err != nil {
+	h.public, err = h.Ports.Listen(protocol, h.cfg.Address)
+	if err != nil {
 		return fmt.Errorf("http: %w", err)
 	}
 	if h.cfg.TLS {
@@ -91,7 +92,8 @@ func (h *HTTP) listen() (err error) {
 		}
 	}
 	if h.cfg.AdminAddress != "" {
-		if h.admin, err = h.cfg.Env.ListenTCP(h.cfg.AdminAddress); err != nil {
+		h.admin, err = h.cfg.Env.ListenTCP(h.cfg.AdminAddress)
+		if err != nil {
 			return fmt.Errorf("admin: %w (another node on this machine? --admin takes another port, or off)", err)
 		}
 	}

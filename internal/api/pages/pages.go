@@ -87,7 +87,8 @@ func page(h http.Handler) api.Handler {
 func file(h http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *api.Request) error {
 		out := &notFoundWriter{ResponseWriter: w}
-		if h.ServeHTTP(out, r.Request); out.notFound {
+		h.ServeHTTP(out, r.Request)
+		if out.notFound {
 			return problem.Newf("not-found", "The pages have no such file.")
 		}
 		return nil

@@ -122,7 +122,8 @@ func checkKeys(b *bbolt.Bucket, depth int) error {
 		if found, _ := search.Seek(key); !bytes.Equal(found, key) || bytes.Compare(previous, key) >= 0 {
 			return fmt.Errorf("%w: its keys are out of order", boltfile.ErrDamaged)
 		}
-		if previous = key; value == nil && depth > 0 && b.Bucket(key) != nil {
+		previous = key
+		if value == nil && depth > 0 && b.Bucket(key) != nil {
 			return checkKeys(b.Bucket(key), depth-1)
 		}
 		return nil
@@ -142,7 +143,8 @@ func (f *File) loadMeta(tx *bbolt.Tx) error {
 	case string(format) != currentFormat:
 		return errNewerFormat
 	}
-	if f.id = string(meta.Get([]byte(keyID))); f.id == "" {
+	f.id = string(meta.Get([]byte(keyID)))
+	if f.id == "" {
 		return errors.New("the outbox has no id")
 	}
 	return nil

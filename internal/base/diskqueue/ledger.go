@@ -110,7 +110,8 @@ func (l *Ledger) unrank(a *account) {
 	g := l.groups[a.group]
 	l.ranks.remove(g)
 	g.members.remove(a)
-	if g.count, g.bytes = g.count-a.count, g.bytes-a.bytes; g.count == 0 {
+	g.count, g.bytes = g.count-a.count, g.bytes-a.bytes
+	if g.count == 0 {
 		delete(l.groups, a.group)
 	} else {
 		l.ranks.push(g)
@@ -122,7 +123,8 @@ func (l *Ledger) unrank(a *account) {
 // the oldest charge. The Ledger must not be empty.
 func (l *Ledger) Largest(m Measure) (oldest, newest Charge, bytes int64) {
 	a := l.ranks[m].accounts[0]
-	if bytes = a.bytes; a.members != nil {
+	bytes = a.bytes
+	if a.members != nil {
 		a = a.members[m].accounts[0]
 	}
 	entries := a.entries()

@@ -69,7 +69,8 @@ func checkLedger(t *testing.T, l *Ledger, model []Charge) {
 		tops, members := map[string]int64{}, map[string]int64{}
 		top := cmp.Or(oldest.Group, oldest.Account)
 		for _, c := range model {
-			if tops[cmp.Or(c.Group, c.Account)] += weigh(c); cmp.Or(c.Group, c.Account) == top {
+			tops[cmp.Or(c.Group, c.Account)] += weigh(c)
+			if cmp.Or(c.Group, c.Account) == top {
 				members[c.Account] += weigh(c)
 			}
 		}

@@ -163,7 +163,8 @@ func (q *Queue) Read(after uint64, maxBytes int) ([]Record, error) {
 				Data: bytes.Clone(value[numberSize:]),
 			}
 			records = append(records, r)
-			if maxBytes -= len(r.Data); maxBytes <= 0 {
+			maxBytes -= len(r.Data)
+			if maxBytes <= 0 {
 				break
 			}
 		}

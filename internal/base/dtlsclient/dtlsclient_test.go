@@ -35,12 +35,14 @@ func TestRolesDeriveMatchingKeys(t *testing.T) {
 		t.Cleanup(func() { _ = conn.Close() })
 		handshakes.Go(func() {
 			var err error
-			if keys[i], err = dtlsclient.Handshake(ctx, conn, i == 0); err != nil {
+			keys[i], err = dtlsclient.Handshake(ctx, conn, i == 0)
+			if err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	if handshakes.Wait(); t.Failed() {
+	handshakes.Wait()
+	if t.Failed() {
 		return
 	}
 	plain := []byte("\x80\x60\x00\x01\x00\x00\x00\x00\x00\x00\x00\x07payload")

@@ -27,7 +27,8 @@ func TestAnyKeyRevealsAHeavyHolder(t *testing.T) {
 			t.Errorf("one %s: got the shares %d, %d and %d, want only the first to be larger", key, heavy, light, other)
 		}
 		moderator := distinct(9)
-		if moderator.Moderator = true; s.Of(moderator) >= s.Of(distinct(8)) {
+		moderator.Moderator = true
+		if s.Of(moderator) >= s.Of(distinct(8)) {
 			t.Error("a moderator does not win a tie")
 		}
 	}

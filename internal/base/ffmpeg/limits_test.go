@@ -44,7 +44,8 @@ func TestNoOtherPackageStartsProcesses(t *testing.T) {
 			return nil
 		}
 		source, err := os.ReadFile(filepath.Join(root, path))
-		if checked++; starts.Match(source) {
+		checked++
+		if starts.Match(source) {
 			t.Errorf("%s starts a process: use Tool.Start", path)
 		}
 		return err

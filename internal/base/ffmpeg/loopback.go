@@ -76,7 +76,8 @@ func (l *loopback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (l *loopback) Read(b []byte) (int, error) {
-	if <-l.ready; l.conn == nil {
+	<-l.ready
+	if l.conn == nil {
 		return 0, io.EOF
 	}
 	n, err := l.body.Read(b)
@@ -87,7 +88,8 @@ func (l *loopback) Read(b []byte) (int, error) {
 }
 
 func (l *loopback) Write(b []byte) (int, error) {
-	if <-l.ready; l.conn == nil {
+	<-l.ready
+	if l.conn == nil {
 		return 0, io.ErrClosedPipe
 	}
 	return l.conn.Write(b)
@@ -100,7 +102,8 @@ func (l *loopback) stopListening() {
 }
 
 func (l *loopback) Close() error {
-	if l.stopListening(); l.conn == nil {
+	l.stopListening()
+	if l.conn == nil {
 		return nil
 	}
 	return l.conn.Close()

@@ -189,7 +189,8 @@ func TestChecksAreNoWork(t *testing.T) {
 		}
 		testwait.Eventually(t, "the child uses CPU", func() bool { return tool.CPU() > before })
 		running := tool.WorkCPU()
-		if p.Kill(); (running == 0) != check || (tool.WorkCPU() == 0) != check {
+		p.Kill()
+		if (running == 0) != check || (tool.WorkCPU() == 0) != check {
 			t.Errorf("check %v: got %v of work, and %v after the exit", check, running, tool.WorkCPU())
 		}
 	}

@@ -56,7 +56,8 @@ type Tool struct {
 type usage struct{ all, work time.Duration }
 
 func (u *usage) add(cpu time.Duration, check bool) {
-	if u.all += cpu; !check {
+	u.all += cpu
+	if !check {
 		u.work += cpu
 	}
 }

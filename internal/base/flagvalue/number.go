@@ -76,7 +76,8 @@ func Duration(value string) (time.Duration, error) {
 			return 0, fmt.Errorf("%q is too long a duration", value)
 		}
 		total += time.Duration(part)
-		if rest = rest[len(m[0]):]; rest == "" {
+		rest = rest[len(m[0]):]
+		if rest == "" {
 			return total, nil
 		}
 	}

@@ -66,7 +66,8 @@ func (d *Decrypter) DecryptRTP(packet []byte, h *rtp.Header, headerLen int) ([]b
 	}
 	w, index := findWindow(d.rtpStreams, h.SSRC), uint64(h.SequenceNumber)
 	if w != nil {
-		if index = estimateIndex(w.highest, h.SequenceNumber); index > maxRTPIndex || !w.allows(index, rtpWindow) {
+		index = estimateIndex(w.highest, h.SequenceNumber)
+		if index > maxRTPIndex || !w.allows(index, rtpWindow) {
 			return nil, errReplayed
 		}
 	}
@@ -75,7 +76,8 @@ func (d *Decrypter) DecryptRTP(packet []byte, h *rtp.Header, headerLen int) ([]b
 		return nil, errForgedRTP
 	}
 	if w == nil {
-		if w = d.addWindow(&d.rtpStreams, h.SSRC); w == nil {
+		w = d.addWindow(&d.rtpStreams, h.SSRC)
+		if w == nil {
 			return nil, ErrTooManyStreams
 		}
 	}
@@ -94,7 +96,8 @@ func (d *Decrypter) DecryptRTCP(packet []byte) ([]byte, error) {
 	ssrc := binary.BigEndian.Uint32(plain[4:])
 	w := findWindow(d.rtcpStreams, ssrc)
 	if w == nil {
-		if w = d.addWindow(&d.rtcpStreams, ssrc); w == nil {
+		w = d.addWindow(&d.rtcpStreams, ssrc)
+		if w == nil {
 			return nil, ErrTooManyStreams
 		}
 	}

@@ -113,7 +113,8 @@ func newGCMCipher(key, salt []byte, labels byte) (*gcmCipher, error) {
 		return nil, fmt.Errorf("protect: session keys: %w", err)
 	}
 	g := &gcmCipher{salt: [12]byte(sessionSalt)}
-	if g.aead, err = cipher.NewGCM(block); err != nil {
+	g.aead, err = cipher.NewGCM(block)
+	if err != nil {
 		return nil, fmt.Errorf("protect: session keys: %w", err)
 	}
 	return g, nil

@@ -62,7 +62,8 @@ func (s *stream) Read(b []byte) (int, error) {
 	}
 	s.trap, s.buffer = unix.SYS_READ, b
 	err := s.raw.Read(s.try)
-	switch s.buffer = nil; {
+	s.buffer = nil
+	switch {
 	case err != nil:
 		return s.ReadWriteCloser.Read(b) // fails with the usual error of a deadline or Close
 	case s.errno != 0:
@@ -79,7 +80,8 @@ func (s *stream) Write(b []byte) (n int, err error) {
 	if len(b) > 0 && s.raw.Write(s.try) == nil && s.errno == 0 {
 		n = int(s.n)
 	}
-	if s.buffer = nil; n == len(b) {
+	s.buffer = nil
+	if n == len(b) {
 		return n, nil
 	}
 	rest, err := s.ReadWriteCloser.Write(b[n:])

@@ -61,7 +61,8 @@ func lines(content string) iter.Seq2[int, string] {
 		n := 0
 		for line := range strings.Lines(content) {
 			n++
-			if line = Trim(line); line != "" && line[0] != '#' && !yield(n, line) {
+			line = Trim(line)
+			if line != "" && line[0] != '#' && !yield(n, line) {
 				return
 			}
 		}

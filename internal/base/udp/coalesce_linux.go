@@ -158,7 +158,8 @@ type traffic struct {
 func (t *traffic) add(now time.Time, found bool) {
 	tick := int(now.Sub(t.start) / coalesceTick)
 	if found {
-		if t.reads++; tick != t.lastTick {
+		t.reads++
+		if tick != t.lastTick {
 			t.ticks, t.lastTick = t.ticks+1, tick
 		}
 	}

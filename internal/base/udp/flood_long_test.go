@@ -34,7 +34,8 @@ func TestFloodDoesNotStarveOtherSockets(t *testing.T) {
 	defer func() { _ = trigger.Wait() }() // a failure shows as a read timeout
 	n := 0
 	err := NewReader(flooded, 2).Read(func([]byte, netip.AddrPort, netip.Addr) bool {
-		switch n++; n {
+		n++
+		switch n {
 		case 1: // keeps every batch full
 			send(self)
 			send(self)

@@ -100,7 +100,8 @@ func (b *batch) drain(fd uintptr) (done bool) {
 			b.setActive(false)
 			return true
 		}
-		if b.deliver(); b.stopped {
+		b.deliver()
+		if b.stopped {
 			return true
 		}
 		if b.filled <= 1 {
@@ -142,7 +143,8 @@ func (b *batch) receive(fd uintptr, flooded bool) (errno syscall.Errno) {
 	} else {
 		n, _, errno = unix.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(headers), size, unix.MSG_DONTWAIT, 0, 0)
 	}
-	if b.filled, b.next = 0, 0; errno == 0 {
+	b.filled, b.next = 0, 0
+	if errno == 0 {
 		b.filled = int(n)
 		b.received += uint(n)
 	}

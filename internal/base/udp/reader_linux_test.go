@@ -17,7 +17,8 @@ func TestFailedBatchIsNotActive(t *testing.T) {
 	b, active := newBatch(c, 2), false
 	b.onActive = func(now bool) { active = now }
 	const noDescriptor = ^uintptr(0)
-	if b.drain(noDescriptor); b.errno != syscall.EBADF || active {
+	b.drain(noDescriptor)
+	if b.errno != syscall.EBADF || active {
 		t.Errorf("got %v with active = %v, want EBADF and false", b.errno, active)
 	}
 }
@@ -42,7 +43,8 @@ func BenchmarkReceive(b *testing.B) {
 				socks := make([]*net.UDPConn, c.senders)
 				for i := range socks {
 					var err error
-					if socks[i], err = net.DialUDP("udp4", nil, to); err != nil {
+					socks[i], err = net.DialUDP("udp4", nil, to)
+					if err != nil {
 						b.Fatal(err)
 					}
 					defer socks[i].Close()

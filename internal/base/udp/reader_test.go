@@ -190,7 +190,8 @@ func TestReadEndsDuringFlood(t *testing.T) {
 						_, _ = flood.Load().Write(b)
 					}
 				}
-				if n++; n == 1000 {
+				n++
+				if n == 1000 {
 					flowing <- struct{}{}
 				}
 			})

@@ -43,7 +43,8 @@ func duplicate(c *net.UDPConn) (*SendOnly, error) {
 	file := os.NewFile(uintptr(fd), "udp")
 	failed = errors.Join(failed, unix.SetNonblock(fd, true)) // c shares the flag
 	s.conn = nil
-	if s.raw, err = file.SyscallConn(); failed != nil || err != nil {
+	s.raw, err = file.SyscallConn()
+	if failed != nil || err != nil {
 		return nil, fmt.Errorf("udp: duplicate socket: %w", errors.Join(failed, err, file.Close()))
 	}
 	return &SendOnly{file: file, sender: s}, nil

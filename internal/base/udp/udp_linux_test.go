@@ -72,7 +72,8 @@ func TestFullBuffer(t *testing.T) {
 		setFull := func(full bool) { // a loopback socket never fills up by itself
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.sender.call = send; full {
+			c.sender.call = send
+			if full {
 				c.sender.call = func(uintptr) bool { c.sender.errno = unix.EAGAIN; return true }
 			}
 		}
@@ -125,7 +126,8 @@ func TestSharedDrops(t *testing.T) {
 		want  uint64
 	}{{0, "a", 0}, {0, "a", 0}, {dropWindow, "b", 0}, {0, "a", 1}, {time.Second, "a", 2}, {time.Second, "a", 2}} {
 		now = now.Add(step.after)
-		if d.Add(step.flow, 1, now); d.Count() != step.want {
+		d.Add(step.flow, 1, now)
+		if d.Count() != step.want {
 			t.Errorf("step %d: got %d, want %d", i, d.Count(), step.want)
 		}
 	}

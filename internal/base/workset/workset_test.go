@@ -10,7 +10,8 @@ func TestRunHandlesNameAddedMeanwhile(t *testing.T) {
 		s, calls := New(), 0
 		s.Add("a")
 		go s.Run(t.Context(), func(name string) {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				s.Add(name)
 			}
 		})

@@ -47,10 +47,12 @@ func parseRule(text string) (r rule, err error) {
 	if ip, err := netip.ParseAddr(text); err == nil {
 		text += "/" + strconv.Itoa(ip.BitLen())
 	}
-	if r.prefix, err = netip.ParsePrefix(text); err != nil {
+	r.prefix, err = netip.ParsePrefix(text)
+	if err != nil {
 		return r, errors.New("want CIDR[:PORT] or IP[:PORT], such as 192.168.1.0/24:554")
 	}
-	if r.prefix = r.prefix.Masked(); r.prefix.Addr().Is4In6() {
+	r.prefix = r.prefix.Masked()
+	if r.prefix.Addr().Is4In6() {
 		r.prefix = netip.PrefixFrom(r.prefix.Addr().Unmap(), r.prefix.Bits()-96)
 	}
 	if slices.ContainsFunc(neverAllowed, func(p netip.Prefix) bool { return p.Overlaps(r.prefix) && p.Bits() <= r.prefix.Bits() }) {

@@ -29,7 +29,8 @@ type fake struct {
 func newFake(t *testing.T, cfg Config, allow string) *fake {
 	t.Helper()
 	var err error
-	if cfg.Allow, err = ParseAllow(strings.Fields(allow)); err != nil {
+	cfg.Allow, err = ParseAllow(strings.Fields(allow))
+	if err != nil {
 		t.Fatal(err)
 	}
 	f := &fake{Dialer: New(cfg), names: map[string]string{"node.test": "10.0.0.7 fd00::7"}}

@@ -93,10 +93,12 @@ func (c *converter) run(ctx context.Context) {
 		err := c.convert(ctx, first)
 		pause := minBackoff - time.Since(began) // a stream must not start processes at will
 		if ctx.Err() == nil && !errors.Is(err, errInterrupted) {
-			if failures++; time.Since(began) > maxBackoff {
+			failures++
+			if time.Since(began) > maxBackoff {
 				failures = 1
 			}
-			if pause = retry.Backoff(minBackoff, maxBackoff, failures); !c.failing.Swap(true) {
+			pause = retry.Backoff(minBackoff, maxBackoff, failures)
+			if !c.failing.Swap(true) {
 				c.log.Warn("audio cannot be converted", "codec", first.Format.Codec, "err", err)
 			}
 		}

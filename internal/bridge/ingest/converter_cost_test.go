@@ -57,7 +57,8 @@ func TestE2EConverterCost(t *testing.T) {
 		c.write(bridge.Frame{Format: format, PTS: at, DTS: at, Data: packet.AU})
 	}
 	cancel()
-	if running.Wait(); len(delays) < len(input) {
+	running.Wait()
+	if len(delays) < len(input) {
 		t.Fatalf("got %d packets for %d frames", len(delays), len(input))
 	}
 	slices.Sort(delays)

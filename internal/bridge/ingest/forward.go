@@ -65,7 +65,8 @@ func forward(ctx context.Context, transport http.RoundTripper, owner *memory.Acc
 	select {
 	case <-accepted:
 	case <-f.done:
-		if f.running.Wait(); err != nil {
+		f.running.Wait()
+		if err != nil {
 			f.account.Close()
 			return nil, err
 		}
@@ -145,7 +146,8 @@ func (f *forwarder) asked() <-chan url.Values { return f.moves }
 
 // close implements sink.
 func (f *forwarder) close(c session.Cause) session.Cause {
-	if f.enqueue(frameMessage{End: c}); c == session.CauseNodeLost {
+	f.enqueue(frameMessage{End: c})
+	if c == session.CauseNodeLost {
 		f.abort()
 	}
 	defer time.AfterFunc(endTimeout, f.abort).Stop()

@@ -58,7 +58,8 @@ func TestTimelineKeepsPauses(t *testing.T) {
 	for _, tt := range []struct{ dts, arrival time.Duration }{{0, 0}, {5, 5}, {6, 12}, {12, 12}} {
 		f := bridge.Frame{Format: &bridge.Format{Video: true}, DTS: tt.dts * time.Second}
 		want := origin + f.DTS
-		if l.place(&f, start.Add(tt.arrival*time.Second)); f.DTS != want {
+		l.place(&f, start.Add(tt.arrival*time.Second))
+		if f.DTS != want {
 			t.Errorf("got %v, want %v", f.DTS, want)
 		}
 	}

@@ -147,7 +147,8 @@ func (m *media) prepare(t **track, codec string, at time.Duration) error {
 		return nil
 	}
 	if *t == nil || (*t).codec != codec {
-		if m.added++; m.added > maxTracks {
+		m.added++
+		if m.added > maxTracks {
 			return sfu.ErrTooMany
 		}
 		next, err := addTrack(m.claim, memory.AccountOf(m.labels.Value), codec, m.requestKeyframe)

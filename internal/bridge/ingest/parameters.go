@@ -54,7 +54,8 @@ const (
 // classify follows table 7-1 of H.264 and of H.265.
 func classify(codec string, nal []byte) (nalType byte, role nalRole) {
 	if codec == frames.H264 {
-		switch nalType = nal[0] & 0x1f; {
+		nalType = nal[0] & 0x1f
+		switch {
 		case nalType == 0, nalType == 9, nalType == 12, nalType >= 24:
 			role = roleUnwanted
 		case nalType < 5:
@@ -68,7 +69,8 @@ func classify(codec string, nal []byte) (nalType byte, role nalRole) {
 		}
 		return nalType, role
 	}
-	switch nalType = nal[0] >> 1 & 0x3f; {
+	nalType = nal[0] >> 1 & 0x3f
+	switch {
 	case len(nal) < 2, nalType == 35, nalType == 38, nalType >= 48:
 		role = roleUnwanted
 	case nalType < 16:
@@ -110,13 +112,15 @@ func (p *parameterSets) completeAccessUnit(f *bridge.Frame) error {
 			return true
 		}
 		nalType, role := classify(f.Format.Codec, nal)
-		if has[role] = true; role == roleSet {
+		has[role] = true
+		if role == roleSet {
 			err = cmp.Or(err, p.remember(nalType, nal))
 		}
 		return role == roleSet || role == roleUnwanted
 	})
 	p.due = p.due || has[roleKeySlice] || has[roleRecovery] || has[roleSet]
-	switch f.Key = has[roleKeySlice]; {
+	f.Key = has[roleKeySlice]
+	switch {
 	case !f.Key && !has[roleSlice]:
 		f.Data = nil
 	case p.due || has[roleUnwanted]:

@@ -53,7 +53,8 @@ type cue struct {
 
 func (c *cue) reached(f bridge.Frame) bool {
 	waited := c.wait.elapsed(f)
-	if c.video = c.video || f.Format.Video; c.handover && c.video {
+	c.video = c.video || f.Format.Video
+	if c.handover && c.video {
 		return f.Format.Video && f.Key || waited >= keyframeWait
 	}
 	return f.Format.Video || waited >= videoWait
@@ -117,7 +118,8 @@ func (p *publisher) reserve() (err error) {
 	l := p.media.labels
 	cfg := sfu.ClaimConfig{Session: session.PublicID(p.id), Identity: l.Identity, Name: l.Name, Memory: memory.AccountOf(l.Value)}
 	cfg.Ended = func(reason sfu.EndReason) {
-		switch <-p.opened; {
+		<-p.opened
+		switch {
 		case p.session == nil:
 		case reason == sfu.EndReplaced:
 			p.session.Close(session.CauseReplaced)
@@ -136,7 +138,8 @@ func (p *publisher) write(ctx context.Context, f bridge.Frame) {
 	}
 	p.bytes.Add(uint64(len(f.Data)))
 	err := p.forward(ctx, f)
-	switch p.failure = err != nil; {
+	p.failure = err != nil
+	switch {
 	case err == nil:
 		p.awaitRecorders(ctx, f)
 	case errors.Is(err, sfu.ErrClosed): // the session has ended, or ClaimConfig.Ended closes it
@@ -168,7 +171,8 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 			return err
 		}
 		p.started.Store(true)
-		if p.media.claim = p.claim; p.onAir != nil {
+		p.media.claim = p.claim
+		if p.onAir != nil {
 			p.onAir()
 		}
 	}

@@ -17,7 +17,8 @@ type fileReader struct {
 }
 
 func (r *fileReader) Read() (bridge.Frame, error) {
-	if r.at += 20 * time.Millisecond; r.at > 20*time.Second {
+	r.at += 20 * time.Millisecond
+	if r.at > 20*time.Second {
 		return bridge.Frame{}, io.EOF
 	}
 	return bridge.Frame{Format: &bridge.Format{}, PTS: r.at, DTS: r.at, Data: []byte{0}}, nil

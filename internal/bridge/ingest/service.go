@@ -77,7 +77,8 @@ func (s *Service) enter(st *stream) bool {
 	if s.closed {
 		return false
 	}
-	if s.serving.Add(1); st != nil {
+	s.serving.Add(1)
+	if st != nil {
 		s.streams[st] = struct{}{}
 	}
 	return true

@@ -65,7 +65,8 @@ func (s *smoother) write(f bridge.Frame) {
 		s.window, s.zero, s.lastZero = now, time.Time{}, s.zero
 	}
 	if !f.Format.Video {
-		if queue = s.audio; now.Add(-f.DTS).After(s.zero) {
+		queue = s.audio
+		if now.Add(-f.DTS).After(s.zero) {
 			s.zero = now.Add(-f.DTS)
 		}
 	}

@@ -32,7 +32,8 @@ func TestSmoother(t *testing.T) {
 				}
 				time.Sleep(step)
 			}
-			if s.close(); written.Load() != count+count/2 {
+			s.close()
+			if written.Load() != count+count/2 {
 				t.Errorf("got %d frames, want %d", written.Load(), count+count/2)
 			}
 		})

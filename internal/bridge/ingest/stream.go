@@ -103,7 +103,8 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 			}
 			ended <- copyFrames(ctx, r, st.request.Protocol, write, log)
 		})
-		if cause = st.follow(ctx); len(ended) > 0 {
+		cause = st.follow(ctx)
+		if len(ended) > 0 {
 			cause = <-ended
 		}
 		if st.account.Ended() {
@@ -196,7 +197,8 @@ func (st *stream) drop(s *sink, c session.Cause) session.Cause {
 	if old == nil {
 		return c
 	}
-	if c = old.close(c); c == session.CauseKicked { // whichever of its sessions the moderator saw
+	c = old.close(c)
+	if c == session.CauseKicked { // whichever of its sessions the moderator saw
 		st.kicked = true
 	}
 	return c
@@ -228,7 +230,8 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 		case <-st.current.ended():
 			c := st.drop(&st.current, session.CauseInternal)
 			lost := c == session.CauseNodeLost || c == session.CauseSuperseded || c == session.CauseDrained && st.node != n.ID
-			if query = nil; !lost || !st.resume(ctx) {
+			query = nil
+			if !lost || !st.resume(ctx) {
 				return c
 			}
 		case now := <-ticker.C:
@@ -236,7 +239,8 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 			switch member, _ := n.Member(st.node); {
 			case st.node != n.ID && !n.Alive(st.node):
 				st.drop(&st.current, session.CauseNodeLost)
-				if query = nil; !st.resume(ctx) {
+				query = nil
+				if !st.resume(ctx) {
 					return session.CauseNodeLost
 				}
 			case !owned, owner.Node == st.node, st.previous != nil, now.Before(nextMove):
@@ -254,7 +258,8 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 // resume replaces a session that was lost with its node, and reports whether it has.
 func (st *stream) resume(ctx context.Context) bool {
 	cfg := &st.service.cfg
-	if st.drop(&st.previous, session.CauseReplaced); st.kicked {
+	st.drop(&st.previous, session.CauseReplaced)
+	if st.kicked {
 		return false
 	}
 	limited, cancel := context.WithTimeout(ctx, resumeTimeout)

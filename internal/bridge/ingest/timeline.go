@@ -41,7 +41,8 @@ func (l *timeline) place(f *bridge.Frame, now time.Time) {
 		own.offset = origin - f.DTS
 	default:
 		live := other.live + now.Sub(other.arrived)
-		if own.offset = other.offset; (f.DTS + own.offset - live).Abs() > maxSkew {
+		own.offset = other.offset
+		if (f.DTS + own.offset - live).Abs() > maxSkew {
 			own.offset = live - f.DTS
 		}
 	}

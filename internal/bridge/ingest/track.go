@@ -30,7 +30,8 @@ func addTrack(claim *sfu.Claim, account *memory.Account, codec string, requestKe
 	if requestKeyframe == nil { // so that viewers start from the cache, without waiting for a response
 		cfg.Codec.RTCPFeedback = nil
 	}
-	if t.track, err = claim.AddTrack(cfg, t.packets); err != nil {
+	t.track, err = claim.AddTrack(cfg, t.packets)
+	if err != nil {
 		t.packets.Close()
 		return nil, err
 	}

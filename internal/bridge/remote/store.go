@@ -80,7 +80,8 @@ func (s *Service) describe(r record) Info {
 // their creator.
 func (s *Service) Put(ctx context.Context, creator access.Principal, id ID, e Endpoint, o Options) (_ Info, created bool, err error) {
 	r := record{id: id, Endpoint: e, Options: o, Creator: creator.Identity, Holder: creator.HolderName(id.Room)}
-	if r.Target, err = s.check(ctx, r); err != nil {
+	r.Target, err = s.check(ctx, r)
+	if err != nil {
 		return Info{}, false, err
 	}
 	item, exists := s.cfg.Node.Registry.Item(id.Kind.item(), id.Room, id.Name)

@@ -75,7 +75,8 @@ func (a *aacTrack) encode(track *frames.Track, f playout.AudioFrame) {
 
 // place takes the encoder's output.
 func (a *aacTrack) place(f playout.AudioFrame) {
-	if a.fill(f.At); f.At >= a.end()-aacTolerance {
+	a.fill(f.At)
+	if f.At >= a.end()-aacTolerance {
 		a.emit(f.Data)
 		a.replaced = 0
 	}

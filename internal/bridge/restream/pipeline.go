@@ -173,11 +173,13 @@ func (p *pipeline) tick(ctx context.Context, now time.Duration) error {
 
 // refresh adapts the inputs to the program.
 func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
-	if p.program, err = p.readProgram(); err != nil {
+	p.program, err = p.readProgram()
+	if err != nil {
 		return err
 	}
 	program := &p.program
-	switch p.refreshed = now; {
+	p.refreshed = now
+	switch {
 	case program.Publication != "":
 		p.lastLive = now
 	case p.conn == nil:
@@ -187,7 +189,8 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
 	}
 	track, videoErr := p.selector.choose(program, p.video.target, now)
 	p.video.aim(p.inputs.open(ctx, track, program.Session), program, now)
-	if p.videoErr = videoErr; videoErr != nil {
+	p.videoErr = videoErr
+	if videoErr != nil {
 		p.video.current = nil
 	}
 	switch {

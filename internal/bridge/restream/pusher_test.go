@@ -125,7 +125,8 @@ func TestRequestsKeyframes(t *testing.T) {
 			s.t.Errorf("got %d keyframes up to %v apart, want 6 about %v apart", n, step, keyframeInterval)
 		}
 		s.requests <- struct{}{}
-		if pass(3 * frameTime); len(keys()) != 7 {
+		pass(3 * frameTime)
+		if len(keys()) != 7 {
 			s.t.Error("the server's request has not reached the publisher")
 		}
 	})
@@ -167,7 +168,8 @@ func TestRungReplacesTheSource(t *testing.T) {
 				s.wantTrack(true, c.want)
 				s.wantReports("connecting", "live")
 				s.stop()
-				if pass(70 * time.Second); encoders.running.Load() != 0 {
+				pass(70 * time.Second)
+				if encoders.running.Load() != 0 {
 					s.t.Error("the rung is still held")
 				}
 			})

@@ -95,7 +95,8 @@ func (q *sendQueue) push(f bridge.Frame) {
 	defer q.mu.Unlock()
 	if !f.Format.Video {
 		q.audio.push(f)
-	} else if q.needKey = q.needKey && !f.Key; !q.needKey {
+	} else if f.Key || !q.needKey {
+		q.needKey = false
 		q.video.push(f)
 	}
 	q.trim()

@@ -46,7 +46,8 @@ func newServer(t *testing.T) *server {
 	t.Helper()
 	s := &server{Host: memnet.New(1).Host("", 0), requests: make(chan struct{})}
 	var err error
-	if s.listener, err = s.Listen(t.Context(), "tcp", serverAddress); err != nil {
+	s.listener, err = s.Listen(t.Context(), "tcp", serverAddress)
+	if err != nil {
 		t.Fatal(err)
 	}
 	var wg sync.WaitGroup
@@ -144,7 +145,8 @@ func (s *studio) wantTrack(video bool, want string) []received {
 			s.t.Fatalf("frame %d has PTS %v and DTS %v, after DTS %v", i, f.PTS, f.DTS, all[max(i-1, 0)].DTS)
 		}
 		if i == 0 || f.tag != all[i-1].tag {
-			if tags = append(tags, f.tag); !f.Key {
+			tags = append(tags, f.tag)
+			if !f.Key {
 				s.t.Errorf("%s begins without a keyframe", f.tag)
 			}
 		}

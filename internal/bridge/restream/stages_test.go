@@ -38,7 +38,8 @@ func TestInterleaver(t *testing.T) {
 		var sent []time.Duration
 		m := interleaver{send: func(f bridge.Frame) { sent = append(sent, f.DTS) }}
 		for at := time.Second; at <= 10*time.Second; at += frameTime {
-			if time.Sleep(frameTime); at < 5*time.Second {
+			time.Sleep(frameTime)
+			if at < 5*time.Second {
 				m.push(bridge.Frame{Format: videoFormat, DTS: at})
 			}
 			m.push(bridge.Frame{Format: audioFormat, DTS: at - time.Second})
@@ -56,7 +57,8 @@ func TestAACHasNoHoles(t *testing.T) {
 	for _, phase := range []struct{ input, output, failing bool }{{}, {true, true, false}, {true, false, true}, {true, true, false}} {
 		next := now
 		for end := now + 10*time.Second; now < end; now += playout.SilenceDuration {
-			if a.pacer.Tick(now, !phase.input); phase.input {
+			a.pacer.Tick(now, !phase.input)
+			if phase.input {
 				a.push(frame{track: &frames.Track{Codec: frames.Opus}, at: now, arrived: now, data: []byte{0xfc}}, now)
 			}
 			for ; phase.output && next < now; next += length {

@@ -36,7 +36,8 @@ func (c *videoClock) next(at time.Duration, key, reordered bool) (pts, dts time.
 	if key {
 		c.keyframe, c.overlap = at, c.pts+time.Duration(c.depth+1)*minStep-at
 	}
-	if pts = at; c.overlap > 0 {
+	pts = at
+	if c.overlap > 0 {
 		pts = max(at, c.keyframe+c.overlap+(at-c.keyframe)/rushFactor)
 	}
 	if reordered && pts < c.dts { // the SPS has understated the depth

@@ -44,7 +44,8 @@ func filterAnswer(ctx context.Context, d bridge.Dialer, text []byte) ([]byte, er
 			case "rid", "simulcast": // not offered, and pion cannot read the RTCP of a layer that never arrives
 				continue
 			case "candidate":
-				if a.Value = f.rewrite(ctx, a.Value); a.Value == "" {
+				a.Value = f.rewrite(ctx, a.Value)
+				if a.Value == "" {
 					continue
 				}
 			}

@@ -70,7 +70,8 @@ func newConnection(ctx context.Context, d bridge.Dialer, media *webrtc.MediaEngi
 	settings.SetSRTPReplayProtectionWindow(historySize) // the default rejects most retransmissions
 	api := webrtc.NewAPI(webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(media), webrtc.WithInterceptorRegistry(interceptors))
 	var err error
-	if c.pc, err = api.NewPeerConnection(webrtc.Configuration{BundlePolicy: webrtc.BundlePolicyMaxBundle}); err != nil {
+	c.pc, err = api.NewPeerConnection(webrtc.Configuration{BundlePolicy: webrtc.BundlePolicyMaxBundle})
+	if err != nil {
 		end(err)
 		return nil, fmt.Errorf("create a peer connection: %w", err)
 	}

@@ -265,7 +265,8 @@ func TestCloseWithoutResponse(t *testing.T) {
 		w := must(Push(t.Context(), newDialer(t, "127.0.0.1"), remote(address+"/whip"), opus, nil))
 		time.Sleep(time.Second)
 		began := time.Now()
-		if w.Close(); time.Since(began) > 500*time.Millisecond {
+		w.Close()
+		if time.Since(began) > 500*time.Millisecond {
 			t.Errorf("Close took %v, want at most 500 ms", time.Since(began))
 		}
 		testwait.Within(t, time.Second, "DTLS to end the session", func() bool { return len(s.sessions.List()) == 0 })

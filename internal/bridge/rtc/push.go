@@ -48,7 +48,8 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 	if err != nil {
 		return nil, err
 	}
-	if w.connection, err = newConnection(ctx, d, media, &interceptor.Registry{}); err != nil {
+	w.connection, err = newConnection(ctx, d, media, &interceptor.Registry{})
+	if err != nil {
 		return nil, err
 	}
 	err = w.open(ctx, to, func() (err error) {

@@ -46,7 +46,8 @@ func (s *sender) timestamp(at time.Duration) uint32 {
 
 // start adds the track to c, and sends until c is closed.
 func (s *sender) start(c *connection) (err error) {
-	if s.track, err = webrtc.NewTrackLocalStaticRTP(s.codec, kindOf(s.codec).String(), streamID); err != nil {
+	s.track, err = webrtc.NewTrackLocalStaticRTP(s.codec, kindOf(s.codec).String(), streamID)
+	if err != nil {
 		return err
 	}
 	transceiver, err := c.pc.AddTransceiverFromTrack(localTrack{s.track}, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})

@@ -86,7 +86,8 @@ func TestHTTPErrors(t *testing.T) {
 	} {
 		sim.Run(t, func(t *testing.T) {
 			address := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				if must(io.ReadAll(r.Body)); c.status == 0 {
+				must(io.ReadAll(r.Body))
+				if c.status == 0 {
 					<-r.Context().Done()
 					return
 				}

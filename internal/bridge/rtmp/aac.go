@@ -41,7 +41,8 @@ type aacReader struct {
 
 func (r *aacReader) bits(count int) (n int) {
 	for range count {
-		if n <<= 1; r.position < 8*len(r.data) {
+		n <<= 1
+		if r.position < 8*len(r.data) {
 			n |= int(r.data[r.position/8] >> (7 - r.position%8) & 1)
 		}
 		r.position++

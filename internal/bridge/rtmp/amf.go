@@ -56,7 +56,8 @@ func appendAMF(b []byte, values ...any) []byte {
 		case float64:
 			b = binary.BigEndian.AppendUint64(append(b, amfNumber), math.Float64bits(v))
 		case bool:
-			if b = append(b, amfBoolean, 0); v {
+			b = append(b, amfBoolean, 0)
+			if v {
 				b[len(b)-1] = 1
 			}
 		case string:
@@ -103,7 +104,8 @@ type amfDecoder struct {
 }
 
 func (d *amfDecoder) value(depth int) any {
-	if d.values++; d.values > maxAMFValues || depth > maxAMFDepth {
+	d.values++
+	if d.values > maxAMFValues || depth > maxAMFDepth {
 		d.err = malformed("a command has more than %d values or %d levels", maxAMFValues, maxAMFDepth)
 		d.fail()
 		return nil

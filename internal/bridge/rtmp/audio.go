@@ -55,7 +55,8 @@ func (a *audioTrack) decode(body []byte) (f bridge.Frame, err error) {
 	}
 	data := a.inspect(body[0], t.rest)
 	if a.format == nil {
-		if a.undescribed++; a.undescribed <= maxUndescribed {
+		a.undescribed++
+		if a.undescribed <= maxUndescribed {
 			return f, nil
 		}
 		a.setFormat(bridge.Format{Codec: a.codec + " without a valid header"})

@@ -27,7 +27,8 @@ func filterOBUs(data []byte, wanted func(kind int) bool) ([]byte, error) {
 		extension := c.bytes(min(header&obuExtended, 1))
 		size, n := uint64(len(c.rest)), 0
 		if header&obuHasSize != 0 {
-			if size, n = binary.Uvarint(c.rest); n <= 0 || size > uint64(len(c.rest)) {
+			size, n = binary.Uvarint(c.rest)
+			if n <= 0 || size > uint64(len(c.rest)) {
 				c.fail()
 			}
 		}

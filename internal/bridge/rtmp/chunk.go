@@ -56,7 +56,8 @@ func (r *chunkReader) read() (m message, complete bool, err error) {
 		if !r.accepted { // an announced length alone reserves nothing
 			block = s.start.Len() + len(part.rest)
 		}
-		if s.start.Append(part.rest, min(block, s.length-held)); s.start.Cap() > held {
+		s.start.Append(part.rest, min(block, s.length-held))
+		if s.start.Cap() > held {
 			r.report(s.start.Cap() - held)
 		}
 		left -= len(part.rest)
@@ -156,7 +157,8 @@ func (r *chunkReader) readHeader() (*chunkStream, error) {
 	if s.length > limit {
 		return nil, malformed("a message of type %d is larger than %d KiB", s.kind, limit>>10)
 	}
-	if r.unfinished += s.length; r.unfinished > maxUnfinished {
+	r.unfinished += s.length
+	if r.unfinished > maxUnfinished {
 		return nil, malformed("more than %d MiB of unfinished messages", maxUnfinished>>20)
 	}
 	return s, nil
@@ -196,7 +198,8 @@ func appendChunks(b []byte, m message, size int) []byte {
 			b = binary.BigEndian.AppendUint32(b, m.time)
 		}
 		n := min(size, len(rest))
-		if b, rest = append(b, rest[:n]...), rest[n:]; len(rest) == 0 {
+		b, rest = append(b, rest[:n]...), rest[n:]
+		if len(rest) == 0 {
 			return b
 		}
 	}

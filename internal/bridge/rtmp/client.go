@@ -125,7 +125,8 @@ func (c *client) call(transaction float64, messages ...message) (command, error)
 // run reads until the connection fails or the server reports an error, and then closes it.
 func (c *client) run() {
 	defer close(c.done)
-	if c.err = c.conn.clientHandshake(); c.err == nil {
+	c.err = c.conn.clientHandshake()
+	if c.err == nil {
 		c.results <- command{}
 	}
 	for c.err == nil {

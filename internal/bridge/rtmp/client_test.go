@@ -205,7 +205,8 @@ func FuzzResponses(f *testing.F) {
 	f.Fuzz(func(t *testing.T, chunks []byte) {
 		s := newScript(greeting(chunks))
 		c := &client{conn: newConn(s), results: make(chan command, 1), done: make(chan struct{})}
-		if c.run(); c.err == nil || !s.closed {
+		c.run()
+		if c.err == nil || !s.closed {
 			t.Errorf("got %v and closed %t, want an error and true", c.err, s.closed)
 		}
 	})

@@ -108,7 +108,8 @@ func (c *conn) control(m message) error {
 	body := cursor{rest: m.body}
 	switch m.kind {
 	case typeChunkSize:
-		if c.chunks.size = int(int32(body.number(4))); c.chunks.size < 1 {
+		c.chunks.size = int(int32(body.number(4)))
+		if c.chunks.size < 1 {
 			return malformed("invalid chunk size")
 		}
 	case typeAbort:

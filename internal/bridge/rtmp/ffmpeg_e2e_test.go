@@ -126,7 +126,8 @@ func TestE2EURLsAndRefusals(t *testing.T) {
 			if r := e.Request(); [3]string{r.Room, r.Publication, r.Key} != want {
 				t.Errorf("%.50s: got %.50v, want %.50q", address, r, want)
 			}
-			if e.Refuse(http.StatusUnauthorized, "The key is wrong."); !strings.Contains(output(), "The key is wrong.") {
+			e.Refuse(http.StatusUnauthorized, "The key is wrong.")
+			if !strings.Contains(output(), "The key is wrong.") {
 				t.Errorf("got %q, want the refusal", output())
 			}
 		}

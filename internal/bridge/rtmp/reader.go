@@ -92,7 +92,8 @@ func (r *reader) next() (message, error) {
 			if r.aggregate.failed {
 				return m, malformed("truncated aggregate message")
 			}
-			if m.time += r.offset; m.kind == typeAudio || m.kind == typeVideo {
+			m.time += r.offset
+			if m.kind == typeAudio || m.kind == typeVideo {
 				return m, nil
 			}
 			continue

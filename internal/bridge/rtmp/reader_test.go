@@ -21,7 +21,8 @@ func summarize(chunks []byte) string {
 	var last *bridge.Format
 	for _, f := range all {
 		if f.Format != last {
-			if last = f.Format; last.Video {
+			last = f.Format
+			if last.Video {
 				parts = append(parts, fmt.Sprintf("%s %x", last.Codec, last.ParameterSets))
 			} else {
 				parts = append(parts, fmt.Sprintf("%s %d/%d", last.Codec, last.Rate, last.Channels))
@@ -151,7 +152,8 @@ func TestIncompleteFrameLeavesNoGarbage(t *testing.T) {
 	if allocated := int(after.TotalAlloc - before.TotalAlloc); !errors.Is(err, io.EOF) || reported != connectionSize+bridge.MaxFrameSize || allocated > reported*11/10 {
 		t.Errorf("got %v with %d bytes allocated and %d reported, want the end and %d", err, allocated, reported, connectionSize+bridge.MaxFrameSize)
 	}
-	if r.(bridge.Releaser).Release(); held != connectionSize {
+	r.(bridge.Releaser).Release()
+	if held != connectionSize {
 		t.Errorf("got %d bytes held after Release, want only the %d of the connection", held, connectionSize)
 	}
 }

@@ -24,7 +24,8 @@ func Serve(ctx context.Context, l net.Listener, handle func(bridge.Encoder), log
 		clients.Go(func() {
 			keep := context.AfterFunc(ctx, func() { _ = c.Close() })
 			e, err := Handshake(c)
-			if keep(); err != nil {
+			keep()
+			if err != nil {
 				log.Debug("RTMP handshake failed", "err", err)
 				return
 			}

@@ -41,8 +41,11 @@ func parseVideoTag(body []byte) (t tag, offset time.Duration) {
 	enhanced := body[0]&videoEnhanced != 0
 	if enhanced {
 		t.readEnhanced(int(body[0]&15), packetVideoMultitrack, videoFourCCs)
-	} else if t.codec = videoCodecs[body[0]&15]; hasNALUnits(t.codec) {
-		t.packet = t.number(1)
+	} else {
+		t.codec = videoCodecs[body[0]&15]
+		if hasNALUnits(t.codec) {
+			t.packet = t.number(1)
+		}
 	}
 	switch {
 	case enhanced && t.packet == packetFrameNoOffset:

@@ -69,7 +69,8 @@ func newAAC(e encoding) depacketizer {
 	}
 	a := &aac{sizeBits: length("sizelength"), indexBits: length("indexlength"), deltaBits: length("indexdeltalength")}
 	config, _ := hex.DecodeString(e.parameter("config"))
-	if a.format, a.ticks = aacFormat(config, e.rate); a.format == nil || a.sizeBits == 0 {
+	a.format, a.ticks = aacFormat(config, e.rate)
+	if a.format == nil || a.sizeBits == 0 {
 		return nil
 	}
 	return a

@@ -70,7 +70,8 @@ func (c *clock) follow(video *clock) {
 // repeats reports whether the next frame must be dropped, because a correction has moved it to a
 // time that earlier frames cover.
 func (c *clock) repeats(at time.Duration) bool {
-	if c.overlaps = c.overlaps && at <= c.last && c.last-at <= maxSkew; !c.overlaps {
+	c.overlaps = c.overlaps && at <= c.last && c.last-at <= maxSkew
+	if !c.overlaps {
 		c.last = at
 	}
 	return c.overlaps

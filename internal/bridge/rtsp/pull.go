@@ -93,7 +93,8 @@ func play(c *client) (tracks []*track, err error) {
 	if res, err = c.do(base.Describe, c.url, base.Header{"Accept": {"application/sdp"}}); err != nil {
 		return nil, err
 	}
-	if tracks, c.url, err = parseDescription(c.url, res); err != nil {
+	tracks, c.url, err = parseDescription(c.url, res)
+	if err != nil {
 		return nil, err
 	}
 	for i, t := range tracks {

@@ -143,7 +143,8 @@ func TestEnd(t *testing.T) {
 				t.Errorf("got %v after %v, want %v", err, time.Since(start), want)
 			}
 			r.Close()
-			if time.Sleep(time.Second); errors.Is(want, os.ErrDeadlineExceeded) && cam.Teardowns() != 1 {
+			time.Sleep(time.Second)
+			if errors.Is(want, os.ErrDeadlineExceeded) && cam.Teardowns() != 1 {
 				t.Errorf("%v: got %d requests to end the session, want 1", want, cam.Teardowns())
 			}
 		})

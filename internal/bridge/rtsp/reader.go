@@ -117,7 +117,8 @@ func (r *reader) handleRTP(t *track, p *rtp.Packet, size int) error {
 	if p.Timestamp != t.clock.timestamp {
 		t.size = 0
 	}
-	if t.size += size + packetOverhead; t.size > bridge.MaxFrameSize {
+	t.size += size + packetOverhead
+	if t.size > bridge.MaxFrameSize {
 		return malformed("a frame exceeds 8 MiB")
 	}
 	if r.report != nil {

@@ -32,7 +32,8 @@ func newVideo(e encoding) depacketizer {
 	format := &bridge.Format{Video: true, Codec: e.name}
 	var encoded []string
 	for _, nal := range bitstream.Announced(bitstream.CodecOf("video/"+e.name), e.fmtp) {
-		if nal = bytes.TrimPrefix(nal, []byte{0, 0, 0, 1}); len(nal) > 0 { // some cameras include the start code
+		nal = bytes.TrimPrefix(nal, []byte{0, 0, 0, 1})
+		if len(nal) > 0 { // some cameras include the start code
 			format.ParameterSets = append(format.ParameterSets, nal)
 			encoded = append(encoded, base64.StdEncoding.EncodeToString(nal))
 		}

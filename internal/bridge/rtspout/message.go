@@ -33,12 +33,14 @@ func readRequest(r *bufio.Reader) (req request, err error) {
 		return req, err
 	}
 	line, err := r.ReadString('\n')
-	if line = strings.TrimSpace(line); err != nil || line == "" {
+	line = strings.TrimSpace(line)
+	if err != nil || line == "" {
 		return req, err
 	}
 	method, rest, _ := strings.Cut(line, " ")
 	target, isRTSP := strings.CutSuffix(rest, " RTSP/1.0")
-	if req.url, err = url.Parse(target); err != nil || !isRTSP {
+	req.url, err = url.Parse(target)
+	if err != nil || !isRTSP {
 		return req, errSyntax
 	}
 	req.method = method
@@ -49,7 +51,8 @@ func readRequest(r *bufio.Reader) (req request, err error) {
 		}
 		line = strings.TrimSpace(line)
 		key, value, _ := strings.Cut(line, ":")
-		switch value = strings.TrimSpace(value); strings.ToLower(key) {
+		value = strings.TrimSpace(value)
+		switch strings.ToLower(key) {
 		case "cseq":
 			req.sequence, err = strconv.ParseUint(value, 10, 64)
 		case "content-length":

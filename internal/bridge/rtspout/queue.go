@@ -44,7 +44,8 @@ func (q *queue) push(p queuedPacket, key bool) (needsKey bool) {
 	if lag := q.lag(p.since); q.size > maxQueueSize || key && lag > maxLag || q.account.MustDrop(q.size, lag) {
 		*q = queue{overflowed: true, account: q.account}
 	}
-	if q.overflowed = q.overflowed && !key; !q.overflowed {
+	q.overflowed = q.overflowed && !key
+	if !q.overflowed {
 		q.packets, q.size = append(q.packets, p), q.size+p.size()
 	}
 	q.charge(p.since)
@@ -66,7 +67,8 @@ func (q *queue) pop() queuedPacket {
 	p := q.packets[q.head]
 	q.packets[q.head] = queuedPacket{}
 	q.size -= p.size()
-	if q.head++; 2*q.head >= len(q.packets) {
+	q.head++
+	if 2*q.head >= len(q.packets) {
 		q.packets, q.head = slices.Delete(q.packets, 0, q.head), 0
 	}
 	return p

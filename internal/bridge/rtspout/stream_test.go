@@ -98,7 +98,8 @@ func TestSlowClientRequestsKeyframe(t *testing.T) {
 		s, src := newVideo()
 		for want := range 2 {
 			time.Sleep(maxLag)
-			if s.Write(packet(11+uint64(want), 1, false)); src.requests != want {
+			s.Write(packet(11+uint64(want), 1, false))
+			if src.requests != want {
 				t.Errorf("got %d requests, want %d", src.requests, want)
 			}
 		}

@@ -48,7 +48,8 @@ func (t *timeline) begin(src egress.Source, first uint32, now time.Time) {
 // one of the previous source follow it at intervals of a millisecond.
 func (t *timeline) translate(in uint32) uint32 {
 	out := in + t.offset
-	switch t.overlaps = t.overlaps && t.lastOut-out < t.rate*uint32(maxOverlap/time.Second); {
+	t.overlaps = t.overlaps && t.lastOut-out < t.rate*uint32(maxOverlap/time.Second)
+	switch {
 	case !t.overlaps:
 		t.lastOut = out
 	case in != t.lastIn:

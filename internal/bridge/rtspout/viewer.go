@@ -79,7 +79,8 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 	v.sub, err = s.Rooms.Subscribe(labels.Room, labels.Publication, sfu.SubscriptionConfig{
 		Session: session.PublicID(id),
 		Ended: func() {
-			if <-opened; v.session != nil {
+			<-opened
+			if v.session != nil {
 				v.session.Close(session.CauseRoomEnded)
 			}
 		},

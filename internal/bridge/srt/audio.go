@@ -54,7 +54,8 @@ func (a *audioSplitter) split(out []bridge.Frame, payload []byte, pts time.Durat
 		if n > len(a.rest) {
 			break
 		}
-		if a.rest, a.skipped = a.rest[n:], a.skipped+n; len(a.frames) > before {
+		a.rest, a.skipped = a.rest[n:], a.skipped+n
+		if len(a.frames) > before {
 			a.skipped = 0
 		}
 	}

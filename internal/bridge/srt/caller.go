@@ -49,7 +49,8 @@ func parseOptions(to bridge.Remote) (options, error) {
 			}
 		case "latency":
 			n, err := strconv.ParseUint(value, 10, 32)
-			if o.latency = time.Duration(n) * time.Millisecond; o.latency > maxLatency {
+			o.latency = time.Duration(n) * time.Millisecond
+			if o.latency > maxLatency {
 				o.latency /= 1000 // ffmpeg and OBS count microseconds
 			}
 			if err != nil || o.latency < minNAKInterval || o.latency > maxLatency {
@@ -86,7 +87,8 @@ func call(ctx context.Context, conn net.Conn, o options) (*sender, error) {
 	if o.passphrase != "" {
 		request.HasKM, request.SRTKM = true, &packet.CIFKeyMaterialExtension{}
 		// The server may advertise a key length, in units of 8 bytes.
-		if s.keys, err = crypto.New(8 * int(min(max(response.EncryptionField, 2), 4))); err != nil {
+		s.keys, err = crypto.New(8 * int(min(max(response.EncryptionField, 2), 4)))
+		if err != nil {
 			return nil, err
 		}
 		if err := s.keys.MarshalKM(request.SRTKM, o.passphrase, packet.EvenKeyEncrypted); err != nil {

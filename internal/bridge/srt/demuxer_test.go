@@ -195,7 +195,8 @@ func FuzzAudio(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, s := range []stream{{codec: bridge.AAC}, {codec: bridge.AAC, latm: true}, {codec: bridge.MP3}, {codec: frames.Opus}} {
 			a := audioSplitter{stream: s}
-			if a.split(a.split(nil, b, 0, true), b, 0, false); len(a.rest) > 8194 {
+			a.split(a.split(nil, b, 0, true), b, 0, false)
+			if len(a.rest) > 8194 {
 				t.Errorf("%v keeps %d bytes", s, len(a.rest))
 			}
 		}

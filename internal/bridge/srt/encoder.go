@@ -73,12 +73,14 @@ func (e *encoder) check() (code packet.HandshakeType, reason string) {
 		return rejectStatus + http.StatusTooManyRequests, "the address has tried too many passphrases"
 	case h.HasKM:
 		var err error
-		if e.keys, err = crypto.New(int(h.SRTKM.KLen)); err != nil || e.keys.UnmarshalKM(h.SRTKM, passphrase) != nil {
+		e.keys, err = crypto.New(int(h.SRTKM.KLen))
+		if err != nil || e.keys.UnmarshalKM(h.SRTKM, passphrase) != nil {
 			return rejectBadSecret, "the passphrase is wrong"
 		}
 	}
 	var ok bool
-	if e.request, ok = parseStreamID(h.StreamId); !ok {
+	e.request, ok = parseStreamID(h.StreamId)
+	if !ok {
 		return rejectStatus + http.StatusBadRequest, "the stream ID must be publish:ROOM[/PUBLICATION][:KEY]"
 	}
 	v := h.SRTHS.SRTVersion

@@ -145,7 +145,8 @@ func testPublishes(t *testing.T, ffmpeg string) {
 		for want := map[bool][]bridge.Frame{true: ofKind(all, true), false: ofKind(all, false)}; len(want[true])+len(want[false]) > 0; {
 			f := must(r.Read())
 			if rest := want[f.Format.Video]; len(rest) > 0 {
-				if want[f.Format.Video] = rest[1:]; !bytes.Equal(f.Data, rest[0].Data) {
+				want[f.Format.Video] = rest[1:]
+				if !bytes.Equal(f.Data, rest[0].Data) {
 					t.Fatalf("%s: the %s frame at %v differs", query, f.Format.Codec, f.PTS)
 				}
 			}
@@ -154,7 +155,8 @@ func testPublishes(t *testing.T, ffmpeg string) {
 		_ = wait()
 	}
 	e, log, wait := publish(l.Addr().String(), "streamid=#!::m=publish,r=a/b,s=k")
-	if e.Refuse(409, ""); wait() == nil || !log.Contains("Application-defined rejection") {
+	e.Refuse(409, "")
+	if wait() == nil || !log.Contains("Application-defined rejection") {
 		t.Errorf("got %q, want a code that libsrt knows", log)
 	}
 }

@@ -54,7 +54,8 @@ func TestLossAndSlowDecision(t *testing.T) {
 			got := <-results
 			wantError(s, got.err, io.EOF)
 			wantFrames(s, got.frames, clip(25))
-			if time.Sleep(time.Minute); len(results) > 0 {
+			time.Sleep(time.Minute)
+			if len(results) > 0 {
 				s.Error("a repeated handshake became another request")
 			}
 			s.wantEmpty()
@@ -278,7 +279,8 @@ func FuzzDatagram(f *testing.F) {
 			defer s.listener.handlers.Wait()
 			nobody := peer{write: func([]byte) {}}
 			e := &encoder{listener: s.listener, peer: nobody, remote: netip.MustParseAddrPort("127.0.0.1:1")}
-			if e.handshake, e.valid = parseHandshake(p); isHandshake(p) {
+			e.handshake, e.valid = parseHandshake(p)
+			if isHandshake(p) {
 				e.serve(func(e bridge.Encoder) { must(e.Accept()) })
 			} else if p.Header().IsControlPacket {
 				_ = (&sender{peer: nobody, unacked: []sentPacket{{datagram: make([]byte, headerSize)}}}).handle(p)

@@ -213,7 +213,8 @@ func (r *receiver) repeatNAK() {
 			ranges = append(ranges, sequence(r.next+uint32(first)), sequence(r.next+uint32(i-1)))
 		}
 	}
-	if r.nakTime = time.Now(); ranges != nil {
+	r.nakTime = time.Now()
+	if ranges != nil {
 		r.sendNAK(ranges)
 	}
 }

@@ -184,7 +184,8 @@ func (s *sender) acknowledged(ack *packet.CIFACK) {
 	if n < 0 || n > len(s.unacked) {
 		return
 	}
-	if s.window -= n; !ack.IsLite {
+	s.window -= n
+	if !ack.IsLite {
 		s.window = int(min(ack.AvailableBufferSize, windowSize))
 	}
 	if n > 0 {

@@ -174,7 +174,8 @@ func describePrivate(b []byte) (s stream) {
 			s = stream{codec: "DTS"}
 		}
 	}
-	if s.channels = channels; s.codec == frames.Opus && channels != 1 && channels != 2 {
+	s.channels = channels
+	if s.codec == frames.Opus && channels != 1 && channels != 2 {
 		s.codec = "multichannel Opus"
 	}
 	return s

@@ -64,7 +64,8 @@ func (t *track) write(p tsPacket) {
 	if !t.open {
 		return
 	}
-	if t.atEnd = p.stuffed; t.length > 0 {
+	t.atEnd = p.stuffed
+	if t.length > 0 {
 		b = b[:min(len(b), t.missing)]
 		t.missing -= len(b)
 		t.atEnd = t.missing == 0 && t.length < fullPES
@@ -108,7 +109,8 @@ func (t *track) begin(h []byte) {
 	pts, dts, timed := t.pts, t.dts, h[7]&0x80 != 0 && len(h) >= 14
 	if timed {
 		pts = t.readTime(h[9:])
-		if dts = pts; h[7]&0x40 != 0 && len(h) >= 19 {
+		dts = pts
+		if h[7]&0x40 != 0 && len(h) >= 19 {
 			dts = t.readTime(h[14:])
 		}
 	}
@@ -131,13 +133,15 @@ func (t *track) readTime(b []byte) time.Duration {
 func (t *track) flush() {
 	defer t.data.Reset()
 	d, data := t.demuxer, t.data.Bytes()
-	if t.open = false; len(data) == 0 || t.missing > 0 {
+	t.open = false
+	if len(data) == 0 || t.missing > 0 {
 		return
 	}
 	f := bridge.Frame{Format: t.format, PTS: t.pts, DTS: t.dts}
 	switch t.codec {
 	case frames.H264, frames.H265:
-		if f.Data, f.Key = fromAnnexB(data, t.codec == frames.H265); len(f.Data) > bridge.MaxFrameSize {
+		f.Data, f.Key = fromAnnexB(data, t.codec == frames.H265)
+		if len(f.Data) > bridge.MaxFrameSize {
 			d.err = errTooLarge
 		} else if len(f.Data) > 0 {
 			d.frames = append(d.frames, f)
@@ -159,7 +163,8 @@ func fromAnnexB(b []byte, h265 bool) (data []byte, key bool) {
 	data = make([]byte, 0, len(b)+16)
 	_, b, _ = bytes.Cut(b, []byte(startCode))
 	for unit := range bytes.SplitSeq(b, []byte(startCode)) {
-		if unit = bytes.TrimRight(unit, "\x00"); len(unit) == 0 {
+		unit = bytes.TrimRight(unit, "\x00")
+		if len(unit) == 0 {
 			continue
 		}
 		kind := unit[0] & 0x1f
@@ -168,7 +173,8 @@ func fromAnnexB(b []byte, h265 bool) (data []byte, key bool) {
 			kind = unit[0] >> 1 & 0x3f
 			skip, randomAccess = kind == 35 || kind == 38, kind >= 16 && kind <= 21
 		}
-		if key = key || randomAccess; !skip {
+		key = key || randomAccess
+		if !skip {
 			data = append(binary.BigEndian.AppendUint32(data, uint32(len(unit))), unit...)
 		}
 	}

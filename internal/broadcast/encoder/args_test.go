@@ -42,7 +42,8 @@ func TestValidate(t *testing.T) {
 		"negative start":    func(s *Spec) { s.Start = -1 },
 	} {
 		s := validSpec()
-		if change(&s); !errors.Is(s.Validate(), ErrInvalid) {
+		change(&s)
+		if !errors.Is(s.Validate(), ErrInvalid) {
 			t.Errorf("%s: got %v, want ErrInvalid", name, s.Validate())
 		}
 	}

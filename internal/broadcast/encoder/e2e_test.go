@@ -127,7 +127,8 @@ func TestE2ERungsKeepTimesAndKeyframes(t *testing.T) {
 						if want := source[tc.first+n].Millis; p.Millis != want {
 							t.Fatalf("%s rung %d: frame %d is at %d ms, want %d", codec, i, n, p.Millis, want)
 						}
-						if bits += 8 * len(p.Data); p.Key {
+						bits += 8 * len(p.Data)
+						if p.Key {
 							keys = append(keys, tc.first+n)
 						}
 					}

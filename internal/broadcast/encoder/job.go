@@ -56,7 +56,8 @@ func (l *Local) Start(ctx context.Context, s Spec) (Job, error) {
 		return nil, err
 	}
 	j := &job{node: l.cfg.Node, process: p, outputs: make(chan output), cancel: cancel, done: ctx.Done()}
-	if j.input, err = frameio.NewMatroskaWriter(p.In[0], s.Source); err != nil {
+	j.input, err = frameio.NewMatroskaWriter(p.In[0], s.Source)
+	if err != nil {
 		_ = j.Close()
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}

@@ -179,7 +179,8 @@ func (l *Local) trialEncode(ctx context.Context, codec string) (clip trialClip, 
 			} else if err != nil {
 				return err
 			}
-			if last = time.Now(); first.IsZero() {
+			last = time.Now()
+			if first.IsZero() {
 				first = last
 			}
 			clip.packets = append(clip.packets, p)

@@ -19,7 +19,8 @@ func TestE2ERemeasureKeepsTheBetterFigures(t *testing.T) {
 	l, _ := New(tool, Config{})
 	busy := Speed{Encode: 1, Decode: 1e18}
 	l.trials[frames.H264].result.Store(&trialResult{speed: busy, at: time.Now(), pause: time.Hour})
-	if l.Remeasure(t.Context(), frames.H264); tool.CPU() != 0 {
+	l.Remeasure(t.Context(), frames.H264)
+	if tool.CPU() != 0 {
 		t.Error("a recent trial was repeated")
 	}
 	l.trials[frames.H264].result.Store(&trialResult{speed: busy, at: time.Now().Add(-firstPause), pause: firstPause})

@@ -129,7 +129,8 @@ func (f *FLVReader) video(stamp uint32, b []byte) (Packet, error) {
 	has := func(kind byte) bool {
 		return slices.ContainsFunc(nals, func(nal []byte) bool { return nal[0]&0x1f == kind })
 	}
-	if p.Key = has(nalIDR); !p.Key || has(nalSPS) {
+	p.Key = has(nalIDR)
+	if !p.Key || has(nalSPS) {
 		return p, nil
 	}
 	if f.sets == nil {

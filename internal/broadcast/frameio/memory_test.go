@@ -30,7 +30,8 @@ func TestReaderThatIsBehindGivesWay(t *testing.T) {
 			t.Errorf("got %d bytes charged when memory is short, want an empty queue", got)
 		}
 		got := append(s.send(vp8Key), s.send(large)...)
-		if got = append(got, s.send(vp8Delta)...); len(got) < 2 || !got[0].Gap || got[1].Gap {
+		got = append(got, s.send(vp8Delta)...)
+		if len(got) < 2 || !got[0].Gap || got[1].Gap {
 			t.Errorf("got %d frames, want a gap and then no more while the reader keeps up", len(got))
 		}
 	})

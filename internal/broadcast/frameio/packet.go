@@ -42,7 +42,8 @@ func SplitNALs(data []byte) (nals [][]byte, err error) {
 		end := 4 + int(binary.BigEndian.Uint32(data))
 		for rest := data[4:end]; len(rest) > 0; { // some encoders put several, with start codes, under one length
 			nal, after, more := bytes.Cut(rest, []byte{0, 0, 1})
-			if rest = after; more {
+			rest = after
+			if more {
 				nal = bytes.TrimRight(nal, "\x00")
 			}
 			if len(nal) > 0 {

@@ -97,7 +97,8 @@ func (p *payloader) splitH264(nals [][]byte) {
 	const sps, pps, delimiter, filler, aggregate, fragment = 7, 8, 9, 12, 24, 28
 	for len(nals) > 0 {
 		nal, nalType := nals[0], nals[0][0]&0x1f
-		switch nals = nals[1:]; {
+		nals = nals[1:]
+		switch {
 		case nalType == delimiter, nalType == filler:
 		case nalType == sps && len(nals) > 0 && nals[0][0]&0x1f == pps && 5+len(nal)+len(nals[0]) <= maxPayload:
 			p.header = binary.BigEndian.AppendUint16(append(p.header[:0], 0x60|aggregate), uint16(len(nal)))

@@ -87,7 +87,8 @@ func (q *packetQueue) push(p *egress.Packet) {
 	q.size += weight(p)
 	q.account.SetRounded(q.size)
 	last := q.last
-	if q.last = p; q.video && isInsideFrame(p, last) {
+	q.last = p
+	if q.video && isInsideFrame(p, last) {
 		return
 	}
 	select {

@@ -88,7 +88,8 @@ func newReader(kind string, codec webrtc.RTPCodecCapability, requestKeyframe fun
 		r.queue.limit, r.config.Hold = maxAudioQueue, audioHold
 	}
 	var err error
-	if r.asm, err = frames.New(r.config); err != nil {
+	r.asm, err = frames.New(r.config)
+	if err != nil {
 		return nil, fmt.Errorf("frameio: %w", err)
 	}
 	return r, nil

@@ -49,7 +49,8 @@ func newSender(t *testing.T) *sender {
 	t.Helper()
 	s := &sender{seq: 1 << 16}
 	var err error
-	if s.Reader, err = newReader("video", vp8Codec, func() { s.requests++ }); err != nil {
+	s.Reader, err = newReader("video", vp8Codec, func() { s.requests++ })
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -187,7 +188,8 @@ func TestReaderResumesAtKeyframe(t *testing.T) {
 		"overflow": func(s *sender) {
 			s.queue.limit = 10 * packetOverhead
 			for range 100 {
-				if s.enqueue(s.packets(vp8Delta, false, true)...); s.queue.size > s.queue.limit {
+				s.enqueue(s.packets(vp8Delta, false, true)...)
+				if s.queue.size > s.queue.limit {
 					t.Errorf("got %d bytes queued, want at most %d", s.queue.size, s.queue.limit)
 				}
 			}
@@ -234,7 +236,8 @@ func TestReaderTimeDoesNotWrap(t *testing.T) {
 		s.stamp += mute
 		got = slices.Concat(got, s.send(vp8Key), s.send(vp8Delta))
 		for i, want := range []int64{0, 3000, mute + 6000, mute + 9000} {
-			if want += math.MaxUint32 - 1000; got[i].Time != want {
+			want += math.MaxUint32 - 1000
+			if got[i].Time != want {
 				t.Errorf("frame %d: got time %d, want %d", i, got[i].Time, want)
 			}
 		}

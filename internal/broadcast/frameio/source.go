@@ -125,7 +125,8 @@ func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	if err := s.payloader.split(data); err != nil {
 		return fmt.Errorf("packetize: %w", err)
 	}
-	if s.flush(!s.payloader.isAudio()); s.full {
+	s.flush(!s.payloader.isAudio())
+	if s.full {
 		return ErrFull
 	}
 	return nil

@@ -25,7 +25,8 @@ func TestSourceRoundTrip(t *testing.T) {
 				var requests atomic.Int32
 				src := NewSource(c.codec, nil, func() { requests.Add(1) })
 				_, _, r := publish(t, src)
-				if synctest.Wait(); requests.Load() != 1 {
+				synctest.Wait()
+				if requests.Load() != 1 {
 					t.Errorf("got %d keyframe requests for a new tap, want 1", requests.Load())
 				}
 				for n, rotation := range []int{0, 270, 0} {

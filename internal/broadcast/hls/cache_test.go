@@ -35,7 +35,8 @@ func TestCacheStaysWithinItsLimit(t *testing.T) {
 		}
 	}
 	before := c.bytes()
-	if c.put(segment(99), &Response{Body: make([]byte, limit)}); c.get(segment(99)) != nil || c.bytes() != before {
+	c.put(segment(99), &Response{Body: make([]byte, limit)})
+	if c.get(segment(99)) != nil || c.bytes() != before {
 		t.Error("a response above the limit was stored or evicted others")
 	}
 }
@@ -62,14 +63,16 @@ func TestCacheExpires(t *testing.T) {
 			c := newCache(1<<20, nil)
 			c.put(r, &Response{})
 			time.Sleep(lifetime - 1)
-			if c.expire(); c.get(r) == nil {
+			c.expire()
+			if c.get(r) == nil {
 				t.Errorf("%+v expired before %v", r, lifetime)
 			}
 			time.Sleep(time.Nanosecond)
 			if c.get(r) != nil {
 				t.Errorf("%+v is served after %v", r, lifetime)
 			}
-			if c.expire(); c.bytes() != 0 {
+			c.expire()
+			if c.bytes() != 0 {
 				t.Errorf("%+v: %d bytes are left, want 0", r, c.bytes())
 			}
 		}
@@ -96,13 +99,15 @@ func TestCacheGivesWayByRoom(t *testing.T) {
 
 		testledger.MakeShort(t, ledger, "demo")
 		time.Sleep(2 * minCached)
-		if want("when memory is short", 2); c.get(segment(0)) != sent || ended.Err() != nil {
+		want("when memory is short", 2)
+		if c.get(segment(0)) != sent || ended.Err() != nil {
 			t.Error("a response that is being sent was dropped")
 		}
 
 		testledger.Fill(t, ledger, "demo")
 		synctest.Wait()
-		if want("until the transfer has stopped", 2); c.get(segment(0)) != nil || ended.Err() == nil {
+		want("until the transfer has stopped", 2)
+		if c.get(segment(0)) != nil || ended.Err() == nil {
 			t.Error("the room keeps its files when memory is used up")
 		}
 		release()

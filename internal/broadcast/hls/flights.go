@@ -99,7 +99,8 @@ func (f *flights) leave(key flightKey, x *flight) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.waiters--
-	if x.waiters--; x.waiters == 0 && f.active[key] == x {
+	x.waiters--
+	if x.waiters == 0 && f.active[key] == x {
 		delete(f.active, key)
 		x.cancel()
 	}

@@ -214,7 +214,8 @@ func (o *origin) open(ctx context.Context, st *stream, r Request) (*packager.Pac
 	if !r.mayStart() {
 		return nil, ErrNotFound
 	}
-	if o.retire(st); st.packager != nil {
+	o.retire(st)
+	if st.packager != nil {
 		return st.packager, nil
 	}
 	err := o.start(st, nil) //nolint:contextcheck // a packager outlives the request
@@ -345,7 +346,8 @@ func (o *origin) sweep(now time.Time) {
 		if idle || !o.isWanted(st) || o.isAbandoned(st, now) {
 			o.remove(st)
 		} else if st.mu.TryLock() { // a handover must not delay the other rooms
-			if o.retire(st); now.Sub(st.endedAt) >= idleTimeout {
+			o.retire(st)
+			if now.Sub(st.endedAt) >= idleTimeout {
 				st.dropEnded()
 			}
 			st.mu.Unlock()

@@ -65,10 +65,12 @@ func ParseRequest(room cluster.Room, public bool, generation, file, query string
 	if !r.IsPlaylist() {
 		return r, nil
 	}
-	if r.msn, err = directive(query, "_HLS_msn", 1<<53); err != nil {
+	r.msn, err = directive(query, "_HLS_msn", 1<<53)
+	if err != nil {
 		return r, err
 	}
-	if r.part, err = directive(query, "_HLS_part", maxPart); err != nil {
+	r.part, err = directive(query, "_HLS_part", maxPart)
+	if err != nil {
 		return r, err
 	}
 	if r.part >= 0 && r.msn < 0 {
@@ -85,7 +87,8 @@ func ParseRequest(room cluster.Room, public bool, generation, file, query string
 func directive(query, name string, limit uint64) (int, error) {
 	value, cut := -1, false
 	for pair := range strings.SplitSeq(query, "&") {
-		if cut = cut || strings.Contains(pair, "#"); !mentions(pair, name) {
+		cut = cut || strings.Contains(pair, "#")
+		if !mentions(pair, name) {
 			continue
 		}
 		text, exact := strings.CutPrefix(pair, name+"=")
@@ -102,7 +105,8 @@ func directive(query, name string, limit uint64) (int, error) {
 func mentions(part, name string) bool {
 	for pair := range strings.SplitSeq(part, ";") {
 		key, _, _ := strings.Cut(pair, "=")
-		if key, _ = url.QueryUnescape(key); strings.EqualFold(key, name) {
+		key, _ = url.QueryUnescape(key)
+		if strings.EqualFold(key, name) {
 			return true
 		}
 	}

@@ -25,7 +25,8 @@ func (c *roomCache) get(name string) cluster.Room {
 	if cached {
 		return room
 	}
-	if room, _ = c.load(name); room.HLS {
+	room, _ = c.load(name)
+	if room.HLS {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.version == version { // otherwise the room may have changed since it was read

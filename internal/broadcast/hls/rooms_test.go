@@ -11,7 +11,8 @@ func TestRoomCacheDropsWhatChangedWhileItWasRead(t *testing.T) {
 	c := &roomCache{rooms: map[string]cluster.Room{}}
 	c.load = func(string) (cluster.Room, bool) {
 		room := stored
-		if loads++; loads == 1 {
+		loads++
+		if loads == 1 {
 			stored.Public = false
 			c.clear()
 		}

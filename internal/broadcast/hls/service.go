@@ -211,7 +211,8 @@ func (s *Service) get(ctx context.Context, r Request, furthest source) (*Respons
 
 // fetch gets a response from its source and stores it.
 func (s *Service) fetch(ctx context.Context, r Request, from source, peer string) (response *Response, err error) {
-	if response = s.cache.get(r); response != nil { // another fetch has just ended
+	response = s.cache.get(r)
+	if response != nil { // another fetch has just ended
 		return response, nil
 	}
 	s.fetches[from].Add(1)

@@ -18,7 +18,8 @@ func TestRingPlacesAudio(t *testing.T) {
 	check := func(block int64, want int32) {
 		t.Helper()
 		sum := make([]int32, blockSamples*channels)
-		if r.addTo(sum, start+block*blockSamples); slices.Min(sum) != want || slices.Max(sum) != want {
+		r.addTo(sum, start+block*blockSamples)
+		if slices.Min(sum) != want || slices.Max(sum) != want {
 			t.Errorf("block %d: got %d to %d, want %d", block, slices.Min(sum), slices.Max(sum), want)
 		}
 	}

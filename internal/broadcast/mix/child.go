@@ -77,7 +77,8 @@ func (c *child) Write(b []byte) (int, error) {
 func (c *child) setWriting(writing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch c.writing = writing; {
+	c.writing = writing
+	switch {
 	case c.waiting: // the watchdog keeps running
 	case writing:
 		c.waiting = true

@@ -71,7 +71,8 @@ func (t *tap) next(ctx context.Context) (err error) {
 	if arrived := t.frame.Arrived; arrived.After(t.opened) && time.Since(arrived) > maxBacklog {
 		t.Skip()
 	}
-	if t.frame, err = t.Read(ctx); t.frame.Track != nil {
+	t.frame, err = t.Read(ctx)
+	if t.frame.Track != nil {
 		t.format = *t.frame.Track
 		pixelWidth, pixelHeight := t.format.PixelAspect()
 		t.shape = size{max(t.format.Width*pixelWidth/pixelHeight, 1), t.format.Height}

@@ -326,7 +326,8 @@ func (s *studio) watch() *viewer {
 		onset := -1
 		for i := range blockSamples {
 			value := float64(int16(binary.BigEndian.Uint16(b[2*i:]))) / math.MaxInt16
-			if v.audio = append(v.audio, value); onset < 0 && value > 0.3 {
+			v.audio = append(v.audio, value)
+			if onset < 0 && value > 0.3 {
 				onset = i
 			}
 		}

@@ -39,7 +39,8 @@ func TestE2EMixFollowsItsSources(t *testing.T) {
 			}
 			leaveA := s.publish("a", &recordingtest.Sender{Clip: red, Edit: stall}, &recordingtest.Sender{Clip: low, Edit: stall})
 			leaveB := s.publish("b", send(high), &recordingtest.Sender{Clip: blue, Edit: func(_ time.Duration, f *recordingtest.Frame) {
-				if isTurned.CompareAndSwap(false, turned.Load() && f.N == 0); isTurned.Load() {
+				isTurned.CompareAndSwap(false, turned.Load() && f.N == 0)
+				if isTurned.Load() {
 					f.Data = portrait.Frames[f.N]
 				}
 			}})

@@ -78,7 +78,8 @@ func TestWatchdog(t *testing.T) {
 					c.setWriting(e == '[')
 				}
 			}
-			if time.Sleep(time.Minute); fired.Load() != want {
+			time.Sleep(time.Minute)
+			if fired.Load() != want {
 				t.Errorf("%s: got a stall %v, want %v", events, fired.Load(), want)
 			}
 		})
@@ -95,7 +96,8 @@ func TestMixOutlastsItsOwnership(t *testing.T) {
 		m.settings()
 		owns = false
 		during := m.settings()
-		if time.Sleep(handoverTime + time.Second); during == nil || m.settings() != nil {
+		time.Sleep(handoverTime + time.Second)
+		if during == nil || m.settings() != nil {
 			t.Errorf("got %v right after a move and %v later, want settings and then none", during, m.settings())
 		}
 	})

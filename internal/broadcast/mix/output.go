@@ -168,7 +168,8 @@ func (o *output) publish(ctx context.Context) (err error) {
 		return err
 	}
 	for _, t := range []*outputTrack{&o.audio, &o.video} {
-		if t.track, err = o.claim.AddTrack(t.packets.TrackConfig(), t.packets); err != nil {
+		t.track, err = o.claim.AddTrack(t.packets.TrackConfig(), t.packets)
+		if err != nil {
 			return err
 		}
 		t.packets.Bypass(t.track)

@@ -148,7 +148,8 @@ func (q *pictureQueue) recycle(p *picture) {
 func (q *pictureQueue) blank(s size) *picture {
 	for len(q.spare) > 0 {
 		p := q.spare[0]
-		if q.spare = slices.Delete(q.spare, 0, 1); p.size == s {
+		q.spare = slices.Delete(q.spare, 0, 1)
+		if p.size == s {
 			return p
 		}
 	}

@@ -27,7 +27,8 @@ func TestDrawTurnsAndScales(t *testing.T) {
 		canvas := newPicture(c.canvas)
 		canvas.clear()
 		src.rotation = c.rotation
-		if canvas.draw(src, rect{size: c.canvas}); string(canvas.data) != c.want {
+		canvas.draw(src, rect{size: c.canvas})
+		if string(canvas.data) != c.want {
 			t.Errorf("%d degrees on %v: got %q, want %q", c.rotation, c.canvas, canvas.data, c.want)
 		}
 	}
@@ -61,7 +62,8 @@ func TestJitterDoesNotMakePicturesStutter(t *testing.T) {
 	irregular := 0
 	for n := int64(1); n < 300; n++ {
 		before := q.shown.captured
-		if q.advance(duration(n, frameRate)); q.shown.captured != before+1 {
+		q.advance(duration(n, frameRate))
+		if q.shown.captured != before+1 {
 			irregular++
 		}
 	}
@@ -83,7 +85,8 @@ func TestSourceHoldsFewPictures(t *testing.T) {
 	latest := s.pictures.latest
 	p.captured = time.Minute
 	s.putPicture(p, latest)
-	if s.pictures.advance(time.Hour); s.pictures.shown.captured != latest {
+	s.pictures.advance(time.Hour)
+	if s.pictures.shown.captured != latest {
 		t.Errorf("got the picture of %v after a replay, want that of %v", s.pictures.shown.captured, latest)
 	}
 }
@@ -101,13 +104,15 @@ func TestPicturesAreChargedAndGiveWay(t *testing.T) {
 				p = s.putPicture(p, now)
 			}
 		}
-		if decode(); s.account.Size() < frameRate*each {
+		decode()
+		if s.account.Size() < frameRate*each {
 			t.Errorf("got %d bytes charged, want at least a second of pictures", s.account.Size())
 		}
 		testledger.MakeShort(t, ledger, "demo")
 		time.Sleep(time.Second)
 		before := s.pictures.shown.captured
-		if decode(); s.account.Size() > 7*each || s.pictures.shown.captured == before {
+		decode()
+		if s.account.Size() > 7*each || s.pictures.shown.captured == before {
 			t.Errorf("got %d bytes and the picture of %v, want a few pictures that still change", s.account.Size(), s.pictures.shown.captured)
 		}
 	})

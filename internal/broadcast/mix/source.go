@@ -32,7 +32,8 @@ func (d *decoding) set(t *sfu.Track, start func() *task) (removed bool) {
 		return false
 	}
 	d.task.stop()
-	if *d = (decoding{track: t}); t != nil {
+	*d = (decoding{track: t})
+	if t != nil {
 		d.task = start()
 	}
 	return t == nil
@@ -107,7 +108,8 @@ func (s *source) putPicture(p *picture, now time.Duration) *picture {
 func (s *source) draw(canvas *picture, cell rect, at time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pictures.advance(at); s.pictures.shown != nil {
+	s.pictures.advance(at)
+	if s.pictures.shown != nil {
 		canvas.draw(s.pictures.shown, cell)
 	}
 }

@@ -84,7 +84,8 @@ func (e *AACEncoder) Run(ctx context.Context) {
 		if errors.Is(err, errAudioFormat) {
 			continue
 		}
-		if failures++; time.Since(began) > aacMaxBackoff {
+		failures++
+		if time.Since(began) > aacMaxBackoff {
 			failures = 1
 		}
 		e.log.Warn("the audio is silent until its encoder has restarted", "encoder", e.name, "error", err)

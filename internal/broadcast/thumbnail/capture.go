@@ -67,7 +67,8 @@ func (c *clip) read(ctx context.Context, r *frameio.Reader, wait time.Duration) 
 		if err != nil {
 			return
 		}
-		if c.add(f); wait > 0 && (f.Key || ctx.Err() != nil) {
+		c.add(f)
+		if wait > 0 && (f.Key || ctx.Err() != nil) {
 			return
 		}
 	}
@@ -82,10 +83,12 @@ func capture(ctx context.Context, t *sfu.Track, account *memory.Account) (*clip,
 	}
 	defer r.Close()
 	c := clip{account: account}
-	if c.read(ctx, r, firstWait); len(c.frames) == 0 {
+	c.read(ctx, r, firstWait)
+	if len(c.frames) == 0 {
 		return nil, errNoKeyframe
 	}
-	if c.read(ctx, r, 0); c.cut && time.Since(c.last().Arrived) > maxAge {
+	c.read(ctx, r, 0)
+	if c.cut && time.Since(c.last().Arrived) > maxAge {
 		t.RequestKeyframe()
 		c.read(ctx, r, refreshWait)
 	}

@@ -75,7 +75,8 @@ func TestE2EThumbnailShowsTheLatestFrame(t *testing.T) {
 		for range 20 {
 			requests.Go(func() { shows("320x180 RB") })
 		}
-		if requests.Wait(); s.ffmpeg.CPU() != cpu {
+		requests.Wait()
+		if s.ffmpeg.CPU() != cpu {
 			t.Error("ffmpeg ran again for the same frame")
 		}
 

@@ -107,7 +107,8 @@ func (s *Service) find(f *sfu.Follower, publication string) (offer sfu.Offer, vi
 		return offer, nil, sfu.ErrPublicationNotFound
 	}
 	offer = offers[i]
-	switch _, video = frameio.SelectTracks(offer, maxSide*maxSide*9/16, s.decoder.MaxPixels()); {
+	_, video = frameio.SelectTracks(offer, maxSide*maxSide*9/16, s.decoder.MaxPixels())
+	switch {
 	case video == nil:
 		err = noPicture("The publisher sends no video.")
 	case offer.Muted.Video:
@@ -152,7 +153,8 @@ func (s *Service) refresh(request context.Context, e *entry, track *sfu.Track) (
 	if ctx.Err() != nil && err != nil {
 		return nil, errBusy // not stored, because the next request has more time
 	}
-	if e.made, e.err = time.Now(), s.explain(err); err != nil {
+	e.made, e.err = time.Now(), s.explain(err)
+	if err != nil {
 		e.jpeg, e.arrived = nil, time.Time{}
 	}
 	return e.jpeg, e.err

@@ -129,7 +129,8 @@ func TestCaptureAsksForAKeyframeOnlyWhenStale(t *testing.T) {
 					time.Sleep(time.Second / 30)
 					p.send(delta)
 				}
-				if synctest.Wait(); c.answers {
+				synctest.Wait()
+				if c.answers {
 					defer time.AfterFunc(100*time.Millisecond, func() { p.send(c.key) }).Stop()
 				}
 				got, err := capture(t.Context(), p.track, nil)

@@ -36,11 +36,13 @@ func (c connection) close() {
 
 // connect reads the source's cache and starts an encoder for it.
 func (j *job) connect(ctx context.Context) (c connection, err error) {
-	if c.reader, err = frameio.Tap(j.track, j.account); err != nil {
+	c.reader, err = frameio.Tap(j.track, j.account)
+	if err != nil {
 		return c, err
 	}
 	var format frames.Track
-	if format, c.backlog, err = j.readBacklog(ctx, c.reader); err == nil {
+	format, c.backlog, err = j.readBacklog(ctx, c.reader)
+	if err == nil {
 		spec, began := j.plan.spec(j.codec, format), time.Now()
 		spec.Start = j.start
 		c.encoder, err = j.service.cfg.Encoders.Start(ctx, j.key.room, j.key.publication, spec)

@@ -103,8 +103,10 @@ func (j *fakeJob) Read() (int, frameio.Packet, error) {
 		case <-j.ctx.Done():
 			return 0, frameio.Packet{}, errKilled
 		}
-		if found = j.current.millis >= j.spec.Start; found {
-			if j.current.key = j.current.key || j.sinceKey == 0 || j.sinceKey == j.spec.KeyInterval; j.current.key {
+		found = j.current.millis >= j.spec.Start
+		if found {
+			j.current.key = j.current.key || j.sinceKey == 0 || j.sinceKey == j.spec.KeyInterval
+			if j.current.key {
 				j.sinceKey = 0
 			}
 			j.sinceKey++
@@ -158,7 +160,8 @@ func newFakeCamera(width, height, gop int) *fakeCamera {
 	c.Clip = &recordingtest.Clip{Codec: last.Codec, Frames: make([][]byte, time.Second/fakeFrameTime)}
 	c.Edit = func(_ time.Duration, f *recordingtest.Frame) {
 		clip := c.clip.Load()
-		if f.Data = clip.Frames[1]; n%gop == 0 || clip != last {
+		f.Data = clip.Frames[1]
+		if n%gop == 0 || clip != last {
 			f.Data = clip.Frames[0]
 		}
 		last, n = clip, n+1

@@ -88,7 +88,8 @@ func movieSender(codec string, decodeOrder bool, current func() movie) *recordin
 		if n == 0 {
 			m = current()
 		}
-		if f.Data, f.Offset = m.frames[n], wrapOffset; !decodeOrder {
+		f.Data, f.Offset = m.frames[n], wrapOffset
+		if !decodeOrder {
 			f.Offset += uint32((m.shown[n] - n) * frameTicks)
 		}
 		n = (n + 1) % movieFrames
@@ -220,7 +221,8 @@ func TestE2ERungsMatchSource(t *testing.T) {
 			const frames = 2 * movieFrames // across both wraps
 			testwait.Eventually(t, "the rung has enough frames", func() bool { return len(rung.all()) >= frames })
 			all := rung.all()[:frames]
-			if rung.checkOrder(t); c.decodeOrder { // before the source's first keyframe, stamps may be off by the decoder's delay
+			rung.checkOrder(t)
+			if c.decodeOrder { // before the source's first keyframe, stamps may be off by the decoder's delay
 				format := all[0].Track
 				all = all[1+slices.IndexFunc(all[1:], func(f frameio.Frame) bool { return f.Key }):]
 				all[0].Track = format

@@ -195,7 +195,8 @@ func (p *pipeline) onFailure(j *job, now time.Time) {
 	if reason == NoCapacity {
 		limit = capacityBackoff
 	}
-	if p.failures++; p.failures > 1 {
+	p.failures++
+	if p.failures > 1 {
 		p.retryAt = now.Add(max(minBackoff, retry.Backoff(minBackoff, limit, p.failures-1)))
 	}
 }

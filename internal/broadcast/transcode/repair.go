@@ -13,7 +13,8 @@ func (s *Service) Repair(room, publication string) (release func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		i := slices.Index(s.repairs[room], publication)
-		if s.repairs[room] = slices.Delete(s.repairs[room], i, i+1); len(s.repairs[room]) == 0 {
+		s.repairs[room] = slices.Delete(s.repairs[room], i, i+1)
+		if len(s.repairs[room]) == 0 {
 			delete(s.repairs, room)
 		}
 	}

@@ -118,7 +118,8 @@ func (r *rung) isFedBy(g generation) bool {
 func (r *rung) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed = true; r.out != nil {
+	r.closed = true
+	if r.out != nil {
 		r.out.Close()
 	}
 	r.account.Close()

@@ -120,7 +120,8 @@ func (s *Service) follow(ctx context.Context, name string, running *sync.WaitGro
 		r.run(ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if delete(s.rooms, name); r.recheck {
+		delete(s.rooms, name)
+		if r.recheck {
 			s.changed.Add(name)
 		}
 	})
@@ -142,7 +143,8 @@ func (s *Service) Hold(room, publication string, w Want) (release func()) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if delete(s.holds[k], &w); len(s.holds[k]) == 0 {
+		delete(s.holds[k], &w)
+		if len(s.holds[k]) == 0 {
 			delete(s.holds, k)
 		}
 	}

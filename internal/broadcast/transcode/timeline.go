@@ -93,7 +93,8 @@ func (t *timeline) take(rung int, p frameio.Packet) stamp {
 	if t.bFrames && !t.backward {
 		skip, early = r.align(skip, p.Key)
 	}
-	if r.pending = r.pending[max(0, skip):]; early || len(r.pending) == 0 {
+	r.pending = r.pending[max(0, skip):]
+	if early || len(r.pending) == 0 {
 		r.extra++ // it cannot be dropped, because later frames depend on it
 		r.last.key = false
 		r.last.timestamp++

@@ -32,7 +32,8 @@ type candidate struct {
 // group, because there are no reports without a quorum or through an older leader.
 func (c candidate) rank() (rank int) {
 	for _, worse := range []bool{c.avoided, c.foreign, !c.self && c.load.TranscodeCores <= 0, !c.self} {
-		if rank *= 2; worse {
+		rank *= 2
+		if worse {
 			rank++
 		}
 	}
@@ -70,7 +71,8 @@ func order(list []candidate) (ids []string) {
 		if i+1 < len(list) && list[i+1].rank() == rank && list[i+1].isFreer(list[i]) {
 			list[i], list[i+1] = list[i+1], list[i]
 		}
-		if taken[rank]++; taken[rank] <= maxPerRank {
+		taken[rank]++
+		if taken[rank] <= maxPerRank {
 			ids = append(ids, list[i].id)
 		}
 	}

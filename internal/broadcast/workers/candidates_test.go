@@ -40,7 +40,8 @@ func TestFailuresExpire(t *testing.T) {
 			t.Errorf("got %d and %d failures, want 2 and 0", a, b)
 		}
 		time.Sleep(avoidTime)
-		if f.add("b"); f.count("a") != 0 || len(f.nodes) != 1 {
+		f.add("b")
+		if f.count("a") != 0 || len(f.nodes) != 1 {
 			t.Errorf("got %v, want only b", f.nodes)
 		}
 	})

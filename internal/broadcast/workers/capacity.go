@@ -109,7 +109,8 @@ func (c *capacity) add(held *hold) (displaced []*hold, err error) {
 		err = c.fits(held, c.freeFor(held))
 	}
 	if err != nil {
-		switch displaced = c.yielding(held); {
+		displaced = c.yielding(held)
+		switch {
 		case displaced == nil:
 			return nil, err
 		case !held.insists:

@@ -50,7 +50,8 @@ func startCluster(t *testing.T, members ...*member) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { n.Close() })
-		if nodes = append(nodes, n); first == nil {
+		nodes = append(nodes, n)
+		if first == nil {
 			first = n
 		}
 		rpc := noderpc.New(n, log)

@@ -86,7 +86,8 @@ func FuzzMessages(f *testing.F) {
 			if err != nil {
 				break
 			}
-			if again = m.appendTo(again); m.asError() == nil {
+			again = m.appendTo(again)
+			if m.asError() == nil {
 				t.Error("asError returned nil")
 			}
 		}

@@ -70,7 +70,8 @@ func (p *Pool) serveJob(ctx context.Context, owner string, header http.Header, s
 		return err
 	}
 	_ = s.control.SetReadDeadline(time.Time{})
-	if p.prepare(ctx, r.spec); !p.accepting() {
+	p.prepare(ctx, r.spec)
+	if !p.accepting() {
 		return errDraining
 	}
 	job, err := p.startHere(ctx, owner, r, readClaimant(header, r.room))

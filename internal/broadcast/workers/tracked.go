@@ -51,7 +51,8 @@ func (p *Pool) track(ctx context.Context, job encoder.Job, k kind, release func(
 
 func (j *trackedJob) Write(ms int64, key bool, data []byte) error {
 	j.mu.Lock()
-	if j.unanswered++; j.unanswered == 1 {
+	j.unanswered++
+	if j.unanswered == 1 {
 		j.since = time.Now()
 	}
 	j.mu.Unlock()

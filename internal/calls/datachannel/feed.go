@@ -73,7 +73,8 @@ func (f *feed) end() uint64 { return f.first + uint64(len(f.messages)) }
 func (f *feed) historyAt(count int) uint64 {
 	at, size := f.end(), 0
 	for ; count > 0 && at > max(f.first, f.historyStart); count-- {
-		if size += len(f.messages[at-1-f.first]); size > maxHistoryBytes {
+		size += len(f.messages[at-1-f.first])
+		if size > maxHistoryBytes {
 			break
 		}
 		at--

@@ -22,7 +22,8 @@ func wantTake(t *testing.T, r *reader, want string) {
 	batch, _ := r.take()
 	words := make([]string, len(batch))
 	for i, text := range batch {
-		if words[i] = string(text); strings.Contains(words[i], `"messages.missed"`) {
+		words[i] = string(text)
+		if strings.Contains(words[i], `"messages.missed"`) {
 			words[i] = "missed"
 		}
 	}

@@ -87,7 +87,8 @@ func (o *owner) follow(ctx context.Context, room string, add func(events.Message
 			err = o.followLocal(ctx, request, func(b events.MessageBatch) error { receive(b); return nil })
 		}
 		var ended bool
-		if request.LastID, ended = stream.close(); ended || ctx.Err() != nil {
+		request.LastID, ended = stream.close()
+		if ended || ctx.Err() != nil {
 			return
 		}
 		o.log.Debug("following a room's messages again", "room", room, "err", err)

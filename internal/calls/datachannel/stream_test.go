@@ -75,7 +75,8 @@ func overtake(t *testing.T, logArrives bool) string {
 		if err := json.Unmarshal(text, &e); err != nil {
 			t.Fatal(err)
 		}
-		if words[i] = e.Data.Text; e.Type != "message" {
+		words[i] = e.Data.Text
+		if e.Type != "message" {
 			words[i] = e.Type
 		}
 	}

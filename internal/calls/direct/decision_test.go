@@ -102,7 +102,8 @@ func TestDecisionIgnoresNoiseAtAThreshold(t *testing.T) {
 	if changes != 1 {
 		t.Errorf("got %d changes, want 1", changes)
 	}
-	if d = d.next(now, goodConditions, 3, ""); !d.direct {
+	d = d.next(now, goodConditions, 3, "")
+	if !d.direct {
 		t.Errorf("got %+v after a clear recovery, want direct", d)
 	}
 }
@@ -113,7 +114,8 @@ func TestTheFirstUplinkNeedsNoMargin(t *testing.T) {
 		uplink int64
 		limit  int
 	}{{0, 2}, {1_800_000, 3}, {1_400_000, 2}, {0, 2}, {1_800_000, 2}, {1_900_000, 3}} {
-		if d = d.next(time.Now(), conditions{uplink: step.uplink}, 2, ""); d.limit != step.limit {
+		d = d.next(time.Now(), conditions{uplink: step.uplink}, 2, "")
+		if d.limit != step.limit {
 			t.Fatalf("uplink %d: got the limit %d, want %d", step.uplink, d.limit, step.limit)
 		}
 	}

@@ -39,7 +39,8 @@ func (x streamIndex) add(identity string, s *Stream) {
 }
 
 func (x streamIndex) remove(identity string, s *Stream) {
-	if delete(x[identity], s); len(x[identity]) == 0 {
+	delete(x[identity], s)
+	if len(x[identity]) == 0 {
 		delete(x, identity)
 	}
 }
@@ -86,7 +87,8 @@ func (h *Hub) Open(identity string, watch []string) (*Stream, []Status, error) {
 	s := &Stream{hub: h, identity: identity, watch: watch, wake: make(chan struct{}, 1)}
 	h.open.Add(1)
 	h.streams++
-	if h.local.add(identity, s); len(h.local[identity]) == 1 {
+	h.local.add(identity, s)
+	if len(h.local[identity]) == 1 {
 		h.localChanged(identity, +1)
 	}
 	for _, other := range watch {
@@ -104,7 +106,8 @@ func (h *Hub) remove(s *Stream) {
 	for _, other := range s.watch {
 		h.watchers.remove(other, s)
 	}
-	if h.local.remove(s.identity, s); len(h.local[s.identity]) == 0 {
+	h.local.remove(s.identity, s)
+	if len(h.local[s.identity]) == 0 {
 		h.localChanged(s.identity, -1)
 	}
 	h.streams--
@@ -125,7 +128,8 @@ func (h *Hub) localChanged(identity string, delta int) {
 func (h *Hub) count(identity string, delta int) {
 	before := h.nodes[identity]
 	after := before + delta
-	if h.nodes[identity] = after; after == 0 {
+	h.nodes[identity] = after
+	if after == 0 {
 		delete(h.nodes, identity)
 	}
 	if watchers := h.watchers[identity]; len(watchers) > 0 && (before == 0 || after == 0) {

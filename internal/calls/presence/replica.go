@@ -96,7 +96,8 @@ func (h *Hub) endUpdate(p *peer, failed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(p.sending)
-	if p.sending, p.failing = nil, failed; failed {
+	p.sending, p.failing = nil, failed
+	if failed {
 		p.full, p.changed = true, set[string]{}
 		signal(p.wake)
 	}

@@ -106,7 +106,8 @@ func (r *Replicator) send(ctx context.Context, id string, self uint64, p *peer) 
 		u := r.hub.beginUpdate(p)
 		u.Node, u.Incarnation, u.Seq = r.node.ID, self, r.seq.Add(1)
 		err := r.rpc.CallWithin(ctx, noderpc.CallTimeout, id, pathUpdate, u)
-		if r.hub.endUpdate(p, err != nil); err == nil {
+		r.hub.endUpdate(p, err != nil)
+		if err == nil {
 			failures = 0
 			continue
 		}

@@ -221,7 +221,8 @@ type hijacker struct {
 // Hijack implements http.Hijacker. The server's buffers hold nothing: a client must wait
 // for the response before it sends frames (RFC 6455 section 4.1).
 func (h *hijacker) Hijack() (_ net.Conn, _ *bufio.ReadWriter, err error) {
-	if h.conn, _, err = http.NewResponseController(h.ResponseWriter).Hijack(); err != nil {
+	h.conn, _, err = http.NewResponseController(h.ResponseWriter).Hijack()
+	if err != nil {
 		return nil, nil, err
 	}
 	return h.conn, bufio.NewReadWriter(bufio.NewReaderSize(h.conn, maxCommand), bufio.NewWriterSize(h.conn, writeBuffer)), nil

@@ -113,7 +113,8 @@ func (ls *Lists) Wait(ctx context.Context, room string, p Person, subnet netip.A
 	if e.decision == Undecided {
 		ls.block(ctx, e.wake, time.After(hold))
 	}
-	switch e.requests--; {
+	e.requests--
+	switch {
 	case e.displaced:
 		return Undecided, problem.New("waiting-room-full")
 	case e.requests > 0, e.expiry != nil:

@@ -115,7 +115,8 @@ func TestWatch(t *testing.T) {
 			start := time.Now()
 			time.AfterFunc(time.Second, step.change)
 			people, next, err := ls.Watch(t.Context(), "demo", version)
-			if version = next; err != nil || len(people) != step.people || time.Since(start) != step.after {
+			version = next
+			if err != nil || len(people) != step.people || time.Since(start) != step.after {
 				t.Errorf("%s: got %v, %v after %v, want %d people after %v", step.name, people, err, time.Since(start), step.people, step.after)
 			}
 		}

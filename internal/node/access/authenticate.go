@@ -167,7 +167,8 @@ func (a *Authority) parse(ctx context.Context, c Credentials) (Principal, error)
 	if v.All == nil || !errors.Is(err, auth.ErrInvalid) || errors.Is(err, auth.ErrRefused) {
 		return p, err
 	}
-	if p.Grants, err = v.All.Verify(ctx, c.Token); err != nil {
+	p.Grants, err = v.All.Verify(ctx, c.Token)
+	if err != nil {
 		return Principal{}, explainRefusal(err)
 	}
 	// A JWT may carry the ID of a static key, so compare the token itself.

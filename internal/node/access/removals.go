@@ -100,7 +100,8 @@ func (r *removals) put(key string) {
 
 // addLocal records a removal that is never stored. r.mu is held.
 func (r *removals) addLocal(key string, now time.Time) {
-	if r.local[key] = now; len(r.local) <= maxLocalRemovals {
+	r.local[key] = now
+	if len(r.local) <= maxLocalRemovals {
 		return
 	}
 	for other, at := range r.local {

@@ -94,7 +94,8 @@ func (a *Authority) rootGrants(p Principal, room cluster.Room) ([]auth.Grant, er
 	can, valid := RoomGrants(), true
 	var key Principal
 	if p.Static {
-		if key.Grants, valid = a.verifiers().Static.Lookup(p.Parent.TokenID); !valid {
+		key.Grants, valid = a.verifiers().Static.Lookup(p.Parent.TokenID)
+		if !valid {
 			return nil, errRootGone
 		}
 	}

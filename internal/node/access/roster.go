@@ -43,7 +43,8 @@ func (r *Roster) Hold(room, participant string, p Principal, holder fairshare.Ho
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		now := time.Now()
-		if place.closed = now; now.Sub(r.swept) > rosterMemory {
+		place.closed = now
+		if now.Sub(r.swept) > rosterMemory {
 			r.swept = now
 			maps.DeleteFunc(r.places, func(_ rosterKey, p *rosterPlace) bool { return !p.closed.IsZero() && now.Sub(p.closed) > rosterMemory })
 		}

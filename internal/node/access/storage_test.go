@@ -66,7 +66,8 @@ func TestQuotaIsFreedByDeletionAndExpiry(t *testing.T) {
 	if _, err := revoke(""); err == nil {
 		t.Error("the stored result of the request is not charged")
 	}
-	if f.Storage.usage.purge(time.Now().Add(resultLife + time.Second)); len(f.Storage.usage.rooms) > 0 {
+	f.Storage.usage.purge(time.Now().Add(resultLife + time.Second))
+	if len(f.Storage.usage.rooms) > 0 {
 		t.Errorf("got %v, want nothing left", f.Storage.usage.rooms)
 	}
 	must(revoke(""))

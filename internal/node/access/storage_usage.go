@@ -122,7 +122,8 @@ func (u *usage) remove(x record) {
 		return
 	}
 	u.count(x, -1)
-	if delete(u.rooms[x.room].records, x.recordID); len(u.rooms[x.room].records) == 0 {
+	delete(u.rooms[x.room].records, x.recordID)
+	if len(u.rooms[x.room].records) == 0 {
 		delete(u.rooms, x.room)
 	}
 }

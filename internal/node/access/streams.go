@@ -68,7 +68,8 @@ func (a *Authority) checkStreams(ctx context.Context) {
 				present[p] = a.isPresent(ctx, *p, name)
 				return !present[p] && !again[name][p] // a single miss may be a failed call to another node
 			})
-			if again[name] = present; len(present) == 0 {
+			again[name] = present
+			if len(present) == 0 {
 				delete(again, name)
 			}
 		}

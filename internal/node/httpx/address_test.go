@@ -61,7 +61,8 @@ func TestHeaderIsIgnoredWithoutProxies(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 	r.RemoteAddr = "127.0.0.1:9"
 	r.Header.Set("X-Forwarded-For", "198.51.100.1")
-	if h.ServeHTTP(httptest.NewRecorder(), r); got != "127.0.0.1:9" {
+	h.ServeHTTP(httptest.NewRecorder(), r)
+	if got != "127.0.0.1:9" {
 		t.Errorf("got %s, want the address of the connection", got)
 	}
 }

@@ -74,7 +74,8 @@ func parseFile(r io.Reader) (list []Server, warnings []string, err error) {
 		default:
 			list = append(list, s)
 		}
-		if count++; count > maxServers {
+		count++
+		if count > maxServers {
 			return nil, nil, fmt.Errorf("line %d: more than %d servers", n, maxServers)
 		}
 	}
@@ -87,7 +88,8 @@ func parseLine(line string) (s Server, err error) {
 		return s, fmt.Errorf("longer than %d bytes", maxLine)
 	}
 	fields := strings.Fields(line)
-	if s.URI, err = parseURI(text.Unquote(fields[0])); err != nil {
+	s.URI, err = parseURI(text.Unquote(fields[0]))
+	if err != nil {
 		return s, err
 	}
 	if strings.HasPrefix(s.URI, "turn") {

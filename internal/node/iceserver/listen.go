@@ -59,7 +59,8 @@ func Listen(cfg Config) (_ *TURN, err error) {
 		},
 	}
 	if err = t.listenAll(cfg, &server); err == nil && len(server.Listeners) > 0 {
-		if server.Ports, err = turnsrv.ParsePorts(cfg.RelayPorts); err == nil {
+		server.Ports, err = turnsrv.ParsePorts(cfg.RelayPorts)
+		if err == nil {
 			t.server, err = turnsrv.New(server) // owns the sockets, even if it fails
 			return t, err
 		}
@@ -138,7 +139,8 @@ func (t *TURN) listenUDP(e *env.Env, addr netip.AddrPort, sessions *session.Tabl
 	if err := udp.SetBuffers(c, session.SocketBuffer); err != nil {
 		t.log.Warn("TURN socket has the default buffer sizes", "err", err)
 	}
-	if t.socket, err = udp.NewConn(c); err != nil {
+	t.socket, err = udp.NewConn(c)
+	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return t.socket, nil

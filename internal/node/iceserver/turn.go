@@ -43,7 +43,8 @@ func (t *TURN) Run(ctx context.Context) {
 				t.log.Debug("TURN key not rotated yet", "err", err)
 			}
 		}
-		if others = t.node.Registry.MediaAddrs(others[:0]); !slices.Equal(others, permitted) {
+		others = t.node.Registry.MediaAddrs(others[:0])
+		if !slices.Equal(others, permitted) {
 			permitted = slices.Clone(others)
 			t.server.SetOthers(permitted)
 		}

@@ -103,7 +103,8 @@ func (b *Budget) charge(h *hold) {
 	h.since = time.Now()
 	h.element = b.add(h.key, h.size).holds.PushBack(h)
 	if c := h.conn; c != nil && h.request != nil {
-		if c.charged = append(c.charged, h); len(c.charged) == 1 {
+		c.charged = append(c.charged, h)
+		if len(c.charged) == 1 {
 			b.add(h.key, connSize)
 		}
 	}
@@ -116,7 +117,8 @@ func (b *Budget) discharge(h *hold) {
 	}
 	if c := h.conn; c != nil && h.request != nil {
 		i := slices.Index(c.charged, h)
-		if c.charged = slices.Delete(c.charged, i, i+1); i == 0 {
+		c.charged = slices.Delete(c.charged, i, i+1)
+		if i == 0 {
 			b.add(h.key, -connSize)
 			if len(c.charged) > 0 {
 				b.add(c.charged[0].key, connSize)

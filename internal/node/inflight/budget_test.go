@@ -235,7 +235,8 @@ func TestRepeatedEvictionsLeadToRefusals(t *testing.T) {
 		if !c.park("a").isEvicted() {
 			t.Error("the request displaced another, want it refused")
 		}
-		if time.Sleep(minAge); c.park("a").isEvicted() {
+		time.Sleep(minAge)
+		if c.park("a").isEvicted() {
 			t.Error("the request was refused, want it to displace an old one")
 		}
 	})

@@ -79,7 +79,8 @@ func (a *account) member(all map[key]*account, k key) *account {
 }
 
 func (a *account) grow(all map[key]*account, size int64) {
-	if a.size += size; a.size > 0 {
+	a.size += size
+	if a.size > 0 {
 		heap.Fix(&a.parent.members, a.index)
 		return
 	}

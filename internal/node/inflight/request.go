@@ -94,7 +94,8 @@ func (b *Budget) ChargeBody(r *http.Request, size int64) (err error) {
 	var evictions []func()
 	b.mu.Lock()
 	size = min(size, b.limit()/2) // an idle node can send a body of any size
-	if q.size += size; q.element == nil {
+	q.size += size
+	if q.element == nil {
 		b.leaving += size
 	} else {
 		b.used += size
@@ -133,10 +134,12 @@ func (b *Budget) release(h *hold) {
 		b.used -= h.size
 	}
 	if c := h.conn; c != nil {
-		if c.failures++; !evicted {
+		c.failures++
+		if !evicted {
 			c.failures = 0
 		}
-		switch c.requests--; {
+		c.requests--
+		switch {
 		case c.requests > 0 || c.forgotten:
 		case c.hijacked:
 			b.forget(c)
@@ -175,7 +178,8 @@ func (q *request) end() {
 	q.cancel(nil)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.w = nil; q.timer != nil {
+	q.w = nil
+	if q.timer != nil {
 		q.timer.Stop()
 	}
 }

@@ -74,7 +74,8 @@ func (b *buckets[K]) refund(key K, now time.Time) {
 func (b *buckets[K]) refill(key K, now time.Time) bucket {
 	state, known := b.current[key]
 	if !known {
-		if state, known = b.previous[key]; !known {
+		state, known = b.previous[key]
+		if !known {
 			state = bucket{b.burst, now}
 		}
 		if b.current == nil || len(b.current) >= maxKeys || now.Sub(b.rotated).Seconds() > b.burst/b.rate {

@@ -36,7 +36,8 @@ func TestFailureBuckets(t *testing.T) {
 	for limiter.take(a, now) {
 	}
 	now = now.Add(failureBurst/failureRate*time.Second/2 + time.Second)
-	if limiter.take(netip.MustParseAddr("192.0.2.3"), now); len(limiter.previous) != 2 {
+	limiter.take(netip.MustParseAddr("192.0.2.3"), now)
+	if len(limiter.previous) != 2 {
 		t.Fatalf("%d addresses are in the old generation, want 2", len(limiter.previous))
 	}
 	allowed := 0

@@ -118,7 +118,8 @@ func TestWaitingAttemptIsCanceled(t *testing.T) {
 		}
 		time.AfterFunc(time.Second, cancel)
 		_, err := p.Begin(ctx, from, "a")
-		if wantProblem(t, err, "too-slow"); !errors.Is(err, context.Canceled) {
+		wantProblem(t, err, "too-slow")
+		if !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v, want context.Canceled", err)
 		}
 		for _, finish := range running {

@@ -103,7 +103,8 @@ func (p *Passwords) finish(key attemptKey, correct bool) {
 	running := p.running[key]
 	close(running.finished)
 	running.finished = make(chan struct{})
-	if running.count--; running.count == 0 {
+	running.count--
+	if running.count == 0 {
 		delete(p.running, key)
 	}
 }

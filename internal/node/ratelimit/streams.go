@@ -43,10 +43,12 @@ func (s *Streams) release(subnet netip.Addr, room string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total--
-	if s.bySubnet[subnet]--; s.bySubnet[subnet] == 0 {
+	s.bySubnet[subnet]--
+	if s.bySubnet[subnet] == 0 {
 		delete(s.bySubnet, subnet)
 	}
-	if s.byRoom[room]--; s.byRoom[room] == 0 {
+	s.byRoom[room]--
+	if s.byRoom[room] == 0 {
 		delete(s.byRoom, room)
 	}
 }

@@ -105,7 +105,8 @@ func (m *mixer) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		room := int(slotBytes-m.at%slotBytes) - len(m.pending)
 		n := min(room, len(rest))
-		if m.pending, rest = append(m.pending, rest[:n]...), rest[n:]; n == room {
+		m.pending, rest = append(m.pending, rest[:n]...), rest[n:]
+		if n == room {
 			if err := m.flush(); err != nil {
 				return 0, err
 			}

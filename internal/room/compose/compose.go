@@ -82,10 +82,12 @@ type job struct {
 // Compose renders a composite. It reuses the files that an interrupted call has left in spec.Work.
 func (c *Composer) Compose(ctx context.Context, spec recording.ComposeJob) (out recording.Rendering, err error) {
 	j := &job{Composer: c, ComposeJob: spec, copies: make(map[*source]string), copyErrors: make(map[*source]error), omitted: make(map[*source]string)}
-	if j.info, err = c.probe(ctx); err != nil {
+	j.info, err = c.probe(ctx)
+	if err != nil {
 		return out, err
 	}
-	if j.timeline, err = newTimeline(spec.Parts); err != nil {
+	j.timeline, err = newTimeline(spec.Parts)
+	if err != nil {
 		return out, err
 	}
 	j.omitTooLarge()

@@ -92,7 +92,8 @@ func (p painter) nameOf(s *source) string {
 			}
 			return r
 		}, norm.NFC.String(name))
-		if name = strings.TrimSpace(name); legible && name != "" {
+		name = strings.TrimSpace(name)
+		if legible && name != "" {
 			return name
 		}
 	}

@@ -86,7 +86,8 @@ func (t tile) replaces(old tile) bool {
 func arrange(layout recording.Layout, canvas image.Point, slot int, present []tile, speakers *speakerTracker) []tile {
 	limit, large := maxTiles, latestScreen(slot, present)
 	if layout == recording.Speaker {
-		if limit = maxSpeakerTiles; large < 0 {
+		limit = maxSpeakerTiles
+		if large < 0 {
 			large = slices.IndexFunc(present, func(t tile) bool { return t.source.Publication == speakers.current })
 		}
 	}
@@ -101,7 +102,8 @@ func arrange(layout recording.Layout, canvas image.Point, slot int, present []ti
 		cells = stageCells(canvas, len(tiles)-1)
 	}
 	for i := range tiles {
-		if tiles[i].cell = cells[i]; tiles[i].hasVideo {
+		tiles[i].cell = cells[i]
+		if tiles[i].hasVideo {
 			tiles[i].views = tiles[i].source.viewsAt(slot)
 		}
 	}

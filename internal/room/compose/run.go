@@ -128,7 +128,8 @@ func (b *cpuBudget) wait(ctx context.Context) error {
 		now, used := time.Now(), b.used()
 		b.allowed += time.Duration(float64(now.Sub(b.at)) * max(minCores, b.spare()))
 		// Time that was not used is not saved up for a burst.
-		if b.at, b.allowed = now, min(b.allowed, used); b.allowed == used {
+		b.at, b.allowed = now, min(b.allowed, used)
+		if b.allowed == used {
 			return nil
 		}
 		if err := retry.Sleep(ctx, paceInterval); err != nil {

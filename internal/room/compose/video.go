@@ -49,7 +49,8 @@ func (j *job) renderScenes(ctx context.Context, scenes []scene) (files []string,
 		files = append(files, name)
 		j.report(audioDone, videoDone, sc.first+sc.frames, j.frames())
 		for _, t := range tiles {
-			if uses[t.source]--; uses[t.source] == 0 && j.copies[t.source] != "" {
+			uses[t.source]--
+			if uses[t.source] == 0 && j.copies[t.source] != "" {
 				_ = os.Remove(j.copies[t.source]) // it only frees the space early
 			}
 		}

@@ -95,7 +95,8 @@ func (e *Edges) ensure(ctx context.Context, room, publication string) error {
 		err := x.wait(step)
 		waiting := step.Err() != nil && ctx.Err() == nil && time.Now().Before(deadline)
 		cancel()
-		switch owner, owned = e.node.Registry.Owner(room); {
+		owner, owned = e.node.Registry.Owner(room)
+		switch {
 		case err == nil:
 			x.pull.Prepare(ctx, publication)
 			return nil

@@ -339,9 +339,12 @@ func (q *Requests) save(ctx context.Context, r *request) (err error) {
 	if _, created := q.registry.Room(r.Latest.Room); created {
 		e.Room = r.Latest.Room
 	}
-	if !q.registry.Upgraded() {
+	if q.registry.Upgraded() {
+		e.Value, err = json.Marshal(r)
+	} else {
 		err = cluster.ErrUpgrade
-	} else if e.Value, err = json.Marshal(r); err == nil {
+	}
+	if err == nil {
 		_, err = q.registry.PutEntry(ctx, cluster.Request{}, e)
 	}
 	if err != nil {

@@ -85,7 +85,8 @@ func TestOldRecordingsAreRegisteredOnceRollbackHasEnded(t *testing.T) {
 	defer cancel()
 	n, _ := openRegistry(ctx, t, "n1")
 	r, stats := newRoster(&recording.Config{Node: "n1"}, n), recording.Stats{Count: map[recording.State]int64{recording.Ready: 1}}
-	if must(t, r.sync(ctx, stats)); n.UsesTables() {
+	must(t, r.sync(ctx, stats))
+	if n.UsesTables() {
 		t.Error("a node that has only started prevents a rollback")
 	}
 	_, err := n.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: "other", Key: "key"})

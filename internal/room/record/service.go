@@ -81,7 +81,8 @@ func Open(cfg Config) (_ *Service, err error) {
 	archive.OnChange, archive.Membership, archive.ActsFor = s.recordingChanged, s.Roster.membership, s.Roster.actsFor
 	archive.OnComposite = s.compositeChanged
 	archive.Reach = func(node string) recording.Successor { return successor{cfg.RPC, node} }
-	if s.Archive, err = recording.Open(archive); err != nil {
+	s.Archive, err = recording.Open(archive)
+	if err != nil {
 		return nil, err
 	}
 	s.Requests.archive, s.auto.archive = s.Archive, s.Archive

@@ -224,7 +224,8 @@ func (q *queue) hold(room string) (release func()) {
 	return func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		if p.holds--; p.holds == 0 && p.released != nil {
+		p.holds--
+		if p.holds == 0 && p.released != nil {
 			close(p.released)
 			p.released = nil
 		}

@@ -79,7 +79,8 @@ func (f *speakerFeed) send(now sfu.Speakers) {
 func (f *speakerFeed) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closed = true; f.sent {
+	f.closed = true
+	if f.sent {
 		f.notify(sfu.Speakers{})
 	}
 }

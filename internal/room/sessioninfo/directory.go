@@ -114,7 +114,8 @@ func (d *Directory) listLocal(room, state string, span noderpc.Span) []Session {
 	sessions, publications := []Session{}, d.publications(room)
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		s := byKey[key]
-		if sessions = append(sessions, d.describe(*s, publications[s.ID])); len(sessions) == span.Count {
+		sessions = append(sessions, d.describe(*s, publications[s.ID]))
+		if len(sessions) == span.Count {
 			break
 		}
 	}

@@ -88,7 +88,8 @@ func (l *Link) makeRoom(newcomer *reservation) (ends []func()) {
 	}
 	l.setState(newcomer, held)
 	for _, r := range others[:needed] {
-		if l.setState(r, displaced); r.session != nil {
+		l.setState(r, displaced)
+		if r.session != nil {
 			ends = append(ends, r.end)
 		}
 	}

@@ -48,7 +48,8 @@ func (l *learner) observe(rate int64, full bool, now time.Time) (learned bool) {
 		return len(l.readings) == minReadings
 	}
 	l.readings = nil
-	if l.faster++; float64(rate) <= disprovingShare*l.capacity {
+	l.faster++
+	if float64(rate) <= disprovingShare*l.capacity {
 		l.faster = 0
 	}
 	if l.faster >= minReadings || l.age(now) >= forgetAfter {

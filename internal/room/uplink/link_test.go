@@ -86,7 +86,8 @@ func (n *fakeNode) offerAs(host byte, credential string) *viewer {
 		},
 	}
 	var err error
-	if v.done, err = n.Reserve(v.event.Labels, holder, sfu.Flow{Rate: mbit, Sending: true}); err != nil {
+	v.done, err = n.Reserve(v.event.Labels, holder, sfu.Flow{Rate: mbit, Sending: true})
+	if err != nil {
 		return nil
 	}
 	return v
@@ -162,7 +163,8 @@ func TestUnusedReservationsGiveWay(t *testing.T) {
 					if state == "rtsp without play" {
 						v.connected, v.event.Labels.Protocol = true, "rtsp"
 					}
-					if held = append(held, v); state != "slow body" {
+					held = append(held, v)
+					if state != "slow body" {
 						v.answer()
 					}
 				}
@@ -316,12 +318,14 @@ func TestOnlyAnsweredOfferDisplaces(t *testing.T) {
 		n := startNode(t, mbit)
 		slow := n.offer(1).answer()
 		time.Sleep(staleAfter)
-		if n.offer(2).done(); slow.closed {
+		n.offer(2).done()
+		if slow.closed {
 			t.Fatal("an offer that failed has displaced a viewer")
 		}
 		late := n.offer(2)
 		slow.connected = true
-		if late.answer(); slow.closed || !late.closed {
+		late.answer()
+		if slow.closed || !late.closed {
 			t.Error("want only the viewer that has connected in the meantime to stay")
 		}
 		n.wantRoom(t, 0)

@@ -91,7 +91,8 @@ func (l *Link) choose(d demand, missing int64) (chosen []*consumer, left int64) 
 	if d.live {
 		for _, c := range k.idle {
 			chosen = append(chosen, c)
-			if missing -= c.rate; missing <= 0 {
+			missing -= c.rate
+			if missing <= 0 {
 				return chosen, missing
 			}
 		}

@@ -82,7 +82,8 @@ func (d document) anchors() []string {
 		}
 		title := notInAnchor.ReplaceAllString(inlineLink.ReplaceAllString(m[1], ""), "")
 		anchor := strings.ReplaceAll(strings.ToLower(title), " ", "-")
-		if seen[anchor]++; seen[anchor] > 1 {
+		seen[anchor]++
+		if seen[anchor] > 1 {
 			anchor = fmt.Sprintf("%s-%d", anchor, seen[anchor]-1)
 		}
 		anchors = append(anchors, anchor)

@@ -60,7 +60,8 @@ func startNode(t *testing.T, o nodeOptions) *node {
 	fixture.WriteFile(t, file("secret"), fixture.SigningSecret)
 	fixture.WriteCertificate(t, file("cert"), file("key"), "127.0.0.1")
 	var err error
-	if n.certificate, err = tls.LoadX509KeyPair(file("cert"), file("key")); err != nil {
+	n.certificate, err = tls.LoadX509KeyPair(file("cert"), file("key"))
+	if err != nil {
 		t.Fatal(err)
 	}
 

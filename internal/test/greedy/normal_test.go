@@ -62,7 +62,8 @@ func (r *normalRoom) connectPublisher(t *testing.T, byRTMP bool) (s stream) {
 	r.node.admit(t, "the normal publisher", func(ctx context.Context) error {
 		if byRTMP {
 			w, err := dialRTMP(ctx, c, "rtmp", normalName+"/main")
-			if s = w; err == nil {
+			s = w
+			if err == nil {
 				t.Cleanup(func() { w.Close() })
 			}
 			return err

@@ -126,7 +126,8 @@ func (s *rtpStream) write(f frame) error {
 		if _, err := s.peer.send(packet); err != nil {
 			return err
 		}
-		if sent++; sent%windowSize == 0 {
+		sent++
+		if sent%windowSize == 0 {
 			if err := s.awaitRead(); err != nil {
 				return err
 			}

@@ -35,7 +35,8 @@ func allocate(c *caller) {
 			}
 		}
 		a := &allocation{conn: conn}
-		if a.client, err = turn.NewClient(config); err == nil {
+		a.client, err = turn.NewClient(config)
+		if err == nil {
 			err = a.client.Listen()
 		}
 		if err == nil {

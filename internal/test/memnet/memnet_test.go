@@ -89,7 +89,8 @@ func TestWriteWaitsForTheReader(t *testing.T) {
 		start := time.Now()
 		time.AfterFunc(time.Second, func() { must(server.Read(make([]byte, 1))) })
 		must(client.Write(make([]byte, bufferSize)))
-		if must(client.Write([]byte("x"))); time.Since(start) != time.Second {
+		must(client.Write([]byte("x")))
+		if time.Since(start) != time.Second {
 			t.Errorf("the write took %v, want 1s", time.Since(start))
 		}
 	})

@@ -81,7 +81,8 @@ func (w *world) request(m *machine, token, method, path, body string) (r respons
 	}
 	defer resp.Body.Close()
 	r.status = resp.StatusCode
-	if r.body, err = io.ReadAll(resp.Body); err == nil && len(r.body) > 0 {
+	r.body, err = io.ReadAll(resp.Body)
+	if err == nil && len(r.body) > 0 {
 		err = json.Unmarshal(r.body, &r)
 	}
 	if err != nil || r.status >= 500 && !r.isUnknown() {

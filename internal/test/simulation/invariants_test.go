@@ -90,7 +90,8 @@ func (w *world) checkRevoked() {
 		}
 		// An isolated node cannot know of the revocation.
 		for !w.machines.isPartitioned() && c.client.hasFrameSince(time.Now().Add(-time.Second)) {
-			if time.Sleep(frameInterval); c.client.hasFrameSince(deadline) {
+			time.Sleep(frameInterval)
+			if c.client.hasFrameSince(deadline) {
 				w.Fatalf("a revoked caller is served: %s still gets media", c.id)
 			}
 		}
@@ -123,7 +124,8 @@ func (w *world) checkEpochs() {
 		for _, s := range w.shows {
 			if owner, ok := m.Registry().Owner(s.room); ok {
 				key := ownership{s.room, owner.Epoch}
-				if w.owners[key] = cmp.Or(w.owners[key], owner.Node); w.owners[key] != owner.Node {
+				w.owners[key] = cmp.Or(w.owners[key], owner.Node)
+				if w.owners[key] != owner.Node {
 					w.Fatalf("%+v has two owners: %s and %s", key, w.owners[key], owner.Node)
 				}
 			}

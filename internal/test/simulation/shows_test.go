@@ -55,7 +55,8 @@ func (w *world) play() {
 		return
 	}
 	v := credential{id: w.newName("viewer"), room: s.room}
-	if v.token = w.api.mint(v.id, auth.Subscribe); s.room == "registered" && pick(w, true, false) {
+	v.token = w.api.mint(v.id, auth.Subscribe)
+	if s.room == "registered" && pick(w, true, false) {
 		if joined := w.act(w.anyNode(), v.token, "POST", "/v1/rooms/"+s.room+"/join", "{}"); w.succeeded(joined) {
 			v.token = joined.Token
 		}

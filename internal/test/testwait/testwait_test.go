@@ -29,7 +29,8 @@ func TestEventually(t *testing.T) {
 				defer close(done)
 				testwait.Eventually(r, "ready", func() bool { return time.Since(start) >= delay })
 			}()
-			if <-done; r.message != want {
+			<-done
+			if r.message != want {
 				t.Errorf("true after %v: got failure %q, want %q", delay, r.message, want)
 			}
 		})

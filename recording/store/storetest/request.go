@@ -47,7 +47,8 @@ func classify(r *http.Request) (op Op, key string) {
 			name = r.Method + " " + subresource
 		}
 	}
-	if op = operations[name]; op == "" || key == "" && op != ListUploads {
+	op = operations[name]
+	if op == "" || key == "" && op != ListUploads {
 		op = Other
 	}
 	return op, strings.TrimPrefix(key, prefix)

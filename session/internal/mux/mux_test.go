@@ -96,7 +96,8 @@ func TestRoute(t *testing.T) {
 		t.Helper()
 		m.Receive(&res, b, from)
 		got, other := m.next(t), receiver.b
-		if receiver.b = nil; isRTP(b) {
+		receiver.b = nil
+		if isRTP(b) {
 			got, other = other, got
 		}
 		if other != nil {

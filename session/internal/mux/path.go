@@ -60,7 +60,8 @@ func isLabel(a netip.Addr) bool {
 func newLabel(n uint64, v4 bool) netip.AddrPort {
 	const ports = 1<<16 - 1
 	port := uint16(n%ports) + 1
-	if n /= ports; v4 {
+	n /= ports
+	if v4 {
 		var b [4]byte
 		binary.BigEndian.PutUint32(b[:], uint32(n)&(1<<27-1)|reserved4<<24) // below 248.0.0.0
 		return netip.AddrPortFrom(netip.AddrFrom4(b), port)

@@ -72,7 +72,8 @@ func TestSlowConnection(t *testing.T) {
 	b := bytes.Repeat([]byte{1}, 1200)
 	taken := 0
 	for c.WriteDatagram(b) {
-		if taken++; taken > 2*tcpQueue/len(b) {
+		taken++
+		if taken > 2*tcpQueue/len(b) {
 			t.Fatal("the queue has no limit")
 		}
 	}
@@ -103,7 +104,8 @@ func TestSlowConnection(t *testing.T) {
 	}
 	_ = there.Close()
 	<-done
-	if c = (&tcpConn{since: time.Now()}); c.Stalled(time.Now().Add(time.Hour)) {
+	c = (&tcpConn{since: time.Now()})
+	if c.Stalled(time.Now().Add(time.Hour)) {
 		t.Error("got Stalled true for an empty queue")
 	}
 }

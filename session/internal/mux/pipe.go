@@ -115,7 +115,8 @@ func (p *Pipe) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
 	select {
 	case d := <-p.in:
 		if p.Limit > 0 {
-			if p.Limit--; p.Limit == 0 {
+			p.Limit--
+			if p.Limit == 0 {
 				p.Limit = -1
 			}
 		}

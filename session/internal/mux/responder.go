@@ -47,7 +47,8 @@ func (r *Responder) Decode(b []byte) error {
 		return errNotBinding
 	}
 	var ok bool
-	if r.Local, r.Remote, ok = bytes.Cut(r.request.username, []byte(":")); !ok {
+	r.Local, r.Remote, ok = bytes.Cut(r.request.username, []byte(":"))
+	if !ok {
 		return errNoUsername
 	}
 	return nil

@@ -34,7 +34,8 @@ func (r *pionResponder) decode(b []byte) error {
 		return err
 	}
 	var ok bool
-	if r.local, r.remote, ok = bytes.Cut(user, []byte(":")); !ok {
+	r.local, r.remote, ok = bytes.Cut(user, []byte(":"))
+	if !ok {
 		return errNoUsername
 	}
 	return nil

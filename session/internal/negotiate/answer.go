@@ -45,7 +45,8 @@ func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSe
 		return nil, nil, false, refuse(ProblemNoCommonCodec, "the offer has no supported codec; offer %s, and %s", videoCodecs, audioCodecs)
 	}
 	body := answerBody{setup: "passive", direction: "sendonly", sections: make([]*answerSection, len(o.Sections))}
-	if active = o.Setup == "passive"; active {
+	active = o.Setup == "passive"
+	if active {
 		body.setup = "active"
 	}
 	if err := o.checkLiveCodecs(accepted, c.Prefer); err != nil {

@@ -62,7 +62,8 @@ func (r *fragmentReader) add(line string, fail func(string, ...any) error) error
 			r.unnamed++
 		}
 		r.named = false
-		if r.sections++; r.sections > maxSections {
+		r.sections++
+		if r.sections > maxSections {
 			return fail("the fragment has more than %d sections", maxSections)
 		}
 		return nil

@@ -46,7 +46,8 @@ func FuzzOffer(f *testing.F) {
 	f.Add([]byte(simulcastOffer("a=rid:h send", "a=simulcast:send h;;,~;h", ridLine)))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		o, err := negotiate.ParseOffer(body)
-		if problem(t, err); err != nil {
+		problem(t, err)
+		if err != nil {
 			return
 		}
 		// Compare the answer with the lines that the parser uses.
@@ -56,7 +57,8 @@ func FuzzOffer(f *testing.F) {
 				c := sdpConfig
 				c.Prefer = live
 				answer, sections, _, err := o.AnswerViewer(c)
-				if problem(t, err); err != nil {
+				problem(t, err)
+				if err != nil {
 					continue
 				}
 				checkAnswer(t, offer, answer, "sendonly")
@@ -75,7 +77,8 @@ func FuzzOffer(f *testing.F) {
 			return
 		}
 		plan, err := o.PlanIngest()
-		if problem(t, err); err != nil {
+		problem(t, err)
+		if err != nil {
 			return
 		}
 		again, err := negotiate.ParseOffer([]byte(plan.Offer))
@@ -84,7 +87,8 @@ func FuzzOffer(f *testing.F) {
 		}
 		own := strings.ReplaceAll(plan.Offer, "a=setup:"+o.Setup, map[string]string{"passive": "a=setup:active"}[o.Setup]+map[string]string{"active": "a=setup:passive", "actpass": "a=setup:passive"}[o.Setup])
 		answer, err := o.FinishIngest(own, sdpConfig)
-		if problem(t, err); err == nil {
+		problem(t, err)
+		if err == nil {
 			checkAnswer(t, offer, answer, "recvonly")
 		}
 	})
@@ -94,7 +98,8 @@ func FuzzFragment(f *testing.F) {
 	seed(f, "offers/*.sdpfrag", "fixtures/*.frag")
 	f.Fuzz(func(t *testing.T, body []byte) {
 		got, err := negotiate.ParseFragment(body)
-		if problem(t, err); err != nil {
+		problem(t, err)
+		if err != nil {
 			return
 		}
 		if len(got.Candidates) > 64 || len(got.MIDs) > 32 || (got.UFrag == "") != (got.Pwd == "") {

@@ -232,7 +232,8 @@ func (s *Section) finish(m *sdp.MediaDescription) (*answerSection, error) {
 func withoutSenderParameters(fmtp string) string {
 	var keep []string
 	for part := range strings.SplitSeq(fmtp, ";") {
-		if part = strings.TrimSpace(part); part != "" && !strings.HasPrefix(strings.ToLower(part), "sprop-") {
+		part = strings.TrimSpace(part)
+		if part != "" && !strings.HasPrefix(strings.ToLower(part), "sprop-") {
 			keep = append(keep, part)
 		}
 	}

@@ -161,7 +161,8 @@ func parseSection(i int, m *sdp.MediaDescription, d *sdp.SessionDescription) (Se
 	if m.MediaName.Port.Value == 0 {
 		s.disabled, s.bundleOnly = !bundleOnly, bundleOnly
 	}
-	if _, s.mux = m.Attribute("rtcp-mux"); !s.mux {
+	_, s.mux = m.Attribute("rtcp-mux")
+	if !s.mux {
 		_, s.mux = d.Attribute("rtcp-mux")
 	}
 	_, s.rsize = m.Attribute("rtcp-rsize")
@@ -177,7 +178,8 @@ func parseSection(i int, m *sdp.MediaDescription, d *sdp.SessionDescription) (Se
 	}
 	s.extensions = parseExtensions(m.Attributes, d.Attributes)
 	s.source, s.StreamIDs = parseSource(m.Attributes)
-	if s.layers = parseLayers(m.Attributes); s.layers == nil {
+	s.layers = parseLayers(m.Attributes)
+	if s.layers == nil {
 		s.extensions = withoutRID(s.extensions)
 	}
 	var err error
@@ -314,7 +316,8 @@ func (o *Offer) parseTransport(d *sdp.SessionDescription) error {
 	if err := checkICE(o.UFrag, o.Pwd, malformed); err != nil {
 		return err
 	}
-	switch o.Setup = strings.ToLower(first("setup")); o.Setup {
+	o.Setup = strings.ToLower(first("setup"))
+	switch o.Setup {
 	case "":
 		o.Setup = "actpass" // the value that RFC 8842 section 5.2 requires in an offer
 	case "actpass", "active", "passive":

@@ -117,7 +117,8 @@ func FuzzAnswer(f *testing.F) {
 		for _, live := range [][]webrtc.RTPCodecCapability{nil, {h264Capability("42e01f", 1), opus}} {
 			offer := negotiate.Propose(live)
 			got, err := offer.ReadAnswer(body)
-			if problem(t, err); err != nil {
+			problem(t, err)
+			if err != nil {
 				continue
 			}
 			if len(got.Sections) != len(offer.Sections) {

@@ -373,7 +373,8 @@ func sameRTPMap(a, b string) bool {
 
 func splitParameters(fmtp []string) (out []string) {
 	for part := range strings.SplitSeq(strings.Join(fmtp, ";"), ";") {
-		if part = strings.TrimSpace(part); part != "" {
+		part = strings.TrimSpace(part)
+		if part != "" {
 			out = append(out, strings.ToLower(part))
 		}
 	}

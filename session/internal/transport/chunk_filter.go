@@ -62,7 +62,8 @@ func newChunkFilter(conn net.Conn) *chunkFilter {
 func (f *chunkFilter) Read(b []byte) (int, error) {
 	for {
 		var chunk []byte
-		if chunk, f.chunks = cutElement(f.chunks); chunk == nil {
+		chunk, f.chunks = cutElement(f.chunks)
+		if chunk == nil {
 			n, err := f.Conn.Read(f.packet[:])
 			if err != nil {
 				return 0, err

@@ -108,7 +108,8 @@ func (r *helloRepeater) repeat(h *pendingHello, to netip.AddrPort) {
 		return
 	}
 	_, _ = r.publisherConn.WriteToAddrPort(h.record, to) // a failed write is like packet loss
-	if h.sent++; h.sent == len(helloRepeats) {
+	h.sent++
+	if h.sent == len(helloRepeats) {
 		delete(r.waiting, to)
 		return
 	}

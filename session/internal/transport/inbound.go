@@ -172,7 +172,8 @@ func (in *inbound) handleRTP(p []byte, h *rtp.Header, n int, now time.Time) {
 	if h.Padding {
 		// The padding length includes its own octet (RFC 3550 section 5.1).
 		padding := int(p[len(p)-1])
-		if payload -= padding; padding == 0 || payload < 0 {
+		payload -= padding
+		if padding == 0 || payload < 0 {
 			return
 		}
 	}
@@ -333,7 +334,8 @@ func (in *inbound) rembFeedback(ssrc uint32, now time.Time) []rtcp.Packet {
 	remb := &rtcp.ReceiverEstimatedMaximumBitrate{SenderSSRC: ssrc, Bitrate: float32(in.remb.update(now))}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if remb.SSRCs = slices.Sorted(maps.Keys(in.tracks)); len(remb.SSRCs) == 0 {
+	remb.SSRCs = slices.Sorted(maps.Keys(in.tracks))
+	if len(remb.SSRCs) == 0 {
 		return nil
 	}
 	return []rtcp.Packet{remb}

@@ -125,7 +125,8 @@ func (r *mediaReceiver) handleQueue(spare *packetQueue) {
 	spare.reset()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.queuing = len(r.queue.packets) > 0; r.queuing {
+	r.queuing = len(r.queue.packets) > 0
+	if r.queuing {
 		r.signal() // feedback and close take their turn in between
 	}
 }

@@ -148,7 +148,8 @@ func TestMediaDoesNotStallTheReadLoop(t *testing.T) {
 				release := make(chan struct{})
 				var track *IncomingTrack
 				r.onTrack = func(in *IncomingTrack) {
-					if track = in; blocking == "new track" {
+					track = in
+					if blocking == "new track" {
 						<-release
 					}
 				}

@@ -27,10 +27,12 @@ type PublisherGroup struct {
 func NewPublisherGroup(cfg Config) (*PublisherGroup, error) {
 	g := &PublisherGroup{cfg: cfg, logs: pionLogs{cfg.Log}}
 	var err error
-	if g.connField, err = findConnField(); err != nil {
+	g.connField, err = findConnField()
+	if err != nil {
 		return nil, err
 	}
-	if g.peerCert, err = peerCertificate(cfg.Certificate); err != nil {
+	g.peerCert, err = peerCertificate(cfg.Certificate)
+	if err != nil {
 		return nil, err
 	}
 	g.udp, err = newPeerMux(cfg.Mux.Publishers, g.logs)
@@ -74,7 +76,8 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 	if err := p.offer.UnmarshalString(plan.Offer); err != nil {
 		return nil, nil, fmt.Errorf("session: read own offer: %w", err)
 	}
-	if p.pc, err = g.newPeer(plan); err != nil {
+	p.pc, err = g.newPeer(plan)
+	if err != nil {
 		return nil, nil, err
 	}
 	p.pc.OnConnectionStateChange(p.handleState)

@@ -80,7 +80,8 @@ func (e *rembEstimator) update(now time.Time) float64 {
 	received, queue := last.rate(now), e.delay.update()
 	full := queue == queueGrowing || queue == queueStanding && last.loss() > cutLoss
 	if now.Sub(w.since) >= lossWindow {
-		if e.lossy = w.loss() > holdLoss; !full && w.loss() > cutLoss {
+		e.lossy = w.loss() > holdLoss
+		if !full && w.loss() > cutLoss {
 			full, received = true, w.rate(now)
 		}
 		*w = traffic{since: now}
@@ -88,7 +89,8 @@ func (e *rembEstimator) update(now time.Time) float64 {
 	switch {
 	case full:
 		e.estimate = max(min(e.estimate, drainFactor*received), e.estimate/maxCut, minEstimate)
-		if e.congested, *w = true, (traffic{since: now}); e.estimate < received {
+		e.congested, *w = true, (traffic{since: now})
+		if e.estimate < received {
 			e.delay.acceptQueue()
 		}
 	case e.lossy, queue == queueDraining:
@@ -146,7 +148,8 @@ func (d *delayTrend) update() queueState {
 	}
 	change := d.lowest - d.before
 	d.sampled, d.before, d.base = false, d.lowest, min(d.base+clockDrift, d.lowest)
-	if d.rises++; change < delayNoise {
+	d.rises++
+	if change < delayNoise {
 		d.rises = 0
 	}
 	switch queued := d.lowest-d.base >= queueDelay; {

@@ -35,7 +35,8 @@ func newREMBLink(sendTime bool, feedback ...string) *rembLink {
 	for _, f := range feedback {
 		codec.RTCPFeedback = append(codec.RTCPFeedback, webrtc.RTCPFeedback{Type: f})
 	}
-	if l.in = newInbound(l, plain.sections); sendTime {
+	l.in = newInbound(l, plain.sections)
+	if sendTime {
 		l.in.setExtensions([][]negotiate.Extension{{{ID: 2, Kind: negotiate.ExtensionSendTime}}}, false)
 	}
 	l.due = l.now.Add(feedbackInterval(l.in))
@@ -60,14 +61,16 @@ func (l *rembLink) run(d time.Duration) (rate, overflow float64) {
 	var sent, dropped float64
 	for end := l.now.Add(d); l.now.Before(end); l.now = l.now.Add(time.Duration(8e12 / min(l.estimate, l.limit))) {
 		sent++
-		if l.seq++; l.idle.Before(l.now) {
+		l.seq++
+		if l.idle.Before(l.now) {
 			l.idle = l.now
 		}
 		if l.idle.Sub(l.now) > 200*time.Millisecond {
 			dropped++
 			continue
 		}
-		if l.idle = l.idle.Add(time.Duration(8e12 / l.capacity)); l.random.Float64() < l.loss {
+		l.idle = l.idle.Add(time.Duration(8e12 / l.capacity))
+		if l.random.Float64() < l.loss {
 			continue
 		}
 		arrived := l.idle.Add(l.delay + time.Duration(l.random.IntN(5e6)))
@@ -90,18 +93,21 @@ func TestREMBFollowsTheLink(t *testing.T) {
 	}{{true, time.Second, 0}, {false, 3 * time.Second, 0.06}} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newREMBLink(c.sendTime, "goog-remb")
-			if l.run(5 * time.Second); l.estimate < l.limit || !slices.Equal(l.messages[0].SSRCs, []uint32{7}) {
+			l.run(5 * time.Second)
+			if l.estimate < l.limit || !slices.Equal(l.messages[0].SSRCs, []uint32{7}) {
 				t.Errorf("%+v: got %.0f bit/s after the start, first %v", c, l.estimate, l.messages[0])
 			}
 			l.capacity = 6e5
-			if l.run(c.react); l.estimate > l.capacity || l.estimate < l.capacity/2 {
+			l.run(c.react)
+			if l.estimate > l.capacity || l.estimate < l.capacity/2 {
 				t.Errorf("%+v: got %.0f bit/s for a link of %.0f", c, l.estimate, l.capacity)
 			}
 			if rate, overflow := l.run(70 * time.Second); rate < 0.8*l.capacity || overflow > c.overflow { // abs-send-time wraps
 				t.Errorf("%+v: got %.0f bit/s with an overflow of %.3f on a link of %.0f", c, rate, overflow, l.capacity)
 			}
 			l.capacity = 1e7
-			if l.run(30 * time.Second); l.estimate < l.limit || l.estimate > 2.1*l.limit {
+			l.run(30 * time.Second)
+			if l.estimate < l.limit || l.estimate > 2.1*l.limit {
 				t.Errorf("%+v: got %.0f bit/s after the link has recovered", c, l.estimate)
 			}
 		})
@@ -120,7 +126,8 @@ func TestREMBNoFalseAlarm(t *testing.T) {
 			l.run(3 * time.Second)
 			before := l.estimate
 			change(l)
-			if l.run(10 * time.Second); l.estimate < before {
+			l.run(10 * time.Second)
+			if l.estimate < before {
 				t.Errorf("%s: the estimate fell from %.0f to %.0f", name, before, l.estimate)
 			}
 		})
@@ -130,7 +137,8 @@ func TestREMBNoFalseAlarm(t *testing.T) {
 func TestREMBOnlyWithoutTransportFeedback(t *testing.T) {
 	for _, feedback := range [][]string{nil, {"transport-cc", "goog-remb"}} {
 		l := newREMBLink(true, feedback...)
-		if l.run(3 * time.Second); len(l.messages) > 0 || feedbackInterval(l.in) != reportInterval {
+		l.run(3 * time.Second)
+		if len(l.messages) > 0 || feedbackInterval(l.in) != reportInterval {
 			t.Errorf("%v: got %d estimates, and an interval of %v", feedback, len(l.messages), feedbackInterval(l.in))
 		}
 	}

@@ -47,7 +47,8 @@ func (rc *reconnector) connect(ctx context.Context, url string) (*liveSession, e
 	}
 	client := *rc.client
 	client.URL = url
-	if h.session, err = client.Open(ctx, pc); err != nil {
+	h.session, err = client.Open(ctx, pc)
+	if err != nil {
 		rc.close(h)
 		return nil, err
 	}

@@ -168,7 +168,8 @@ func (rc *reconnector) handleFailure(url string, err error) error {
 	}
 	// The node at url may be gone too, so alternate between the configured endpoint and
 	// that of the current session.
-	if rc.url = rc.client.URL; url == rc.url && rc.current != nil {
+	rc.url = rc.client.URL
+	if url == rc.url && rc.current != nil {
 		rc.url = rc.current.url
 	}
 	rc.scheduleRetry(refused)

@@ -111,7 +111,8 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*playout.Layer, now
 		}
 		if hidden := owner != i; hidden != r.Hidden || !s.targets(l.Track) || r.Area == 0 && l.Area() > 0 || !p.started {
 			edits = append(edits, func() {
-				if r.Hidden, r.Bitrate = hidden, int(l.Bitrate); r.Area == 0 {
+				r.Hidden, r.Bitrate = hidden, int(l.Bitrate)
+				if r.Area == 0 {
 					r.Area = l.Area()
 				}
 			})

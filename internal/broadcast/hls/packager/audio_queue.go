@@ -69,7 +69,8 @@ func (q *audioQueue) place(before time.Duration, force bool) {
 			used++
 		}
 		f := q.silence
-		if q.stalled = used == len(q.frames); !q.stalled && q.frames[used].At <= at+audioTolerance {
+		q.stalled = used == len(q.frames)
+		if !q.stalled && q.frames[used].At <= at+audioTolerance {
 			f, q.flowed = q.frames[used], true
 			used++
 		} else if q.stalled || q.flowed {

@@ -28,7 +28,8 @@ func (p *publisher) camera(vp8 bool, width int, transcoded *service) *camera {
 	c.frames = func(n int) ([]byte, int) {
 		width := int(c.width.Load())
 		key, tag := n%25 == 0 || width != shown, fmt.Sprintf("#v:%d#", n)
-		if shown = width; vp8 {
+		shown = width
+		if vp8 {
 			return fakeVP8(width, key, tag), n
 		}
 		return fakeH264(max(width, 32), key, tag), n
@@ -102,7 +103,8 @@ func (c *service) plan(source int) map[int]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	planned := map[int]bool{source: c.want.Repair}
-	switch c.status = (transcode.Status{State: transcode.Running}); {
+	c.status = (transcode.Status{State: transcode.Running})
+	switch {
 	case c.failure != "":
 		c.status = transcode.Status{State: transcode.Unavailable, Reason: c.failure}
 		return nil

@@ -35,7 +35,8 @@ func (s *studio) checkShows(name, tag string) {
 	if len(samples) > 0 {
 		data := samples[len(samples)-1].data
 		black, _ := blackFrame(frames.H264)
-		if got = "a repeated picture"; bytes.Equal(data, black.data) {
+		got = "a repeated picture"
+		if bytes.Equal(data, black.data) {
 			got = ""
 		} else if m := tagPattern.FindSubmatch(data); m != nil {
 			got = string(m[1])
@@ -137,7 +138,8 @@ func TestH264VariantKeepsItsCodecWithoutRungs(t *testing.T) {
 				service.fail("")
 				s.run(3 * time.Second)
 				for _, name := range []string{"t160", "t80"} {
-					if s.checkShows(name, name); len(s.of(name).tagged("vp9")) > 0 {
+					s.checkShows(name, name)
+					if len(s.of(name).tagged("vp9")) > 0 {
 						t.Errorf("%s has shown VP9", name)
 					}
 				}
@@ -150,7 +152,8 @@ func TestStartWithATinyPicture(t *testing.T) {
 	inStudio(t, func(t *testing.T, s *studio) {
 		c := s.announceBoth().camera(true, tiny, s.transcoder())
 		time.Sleep(100 * time.Millisecond)
-		if s.start(); time.Since(s.epoch) > 2*trackWait {
+		s.start()
+		if time.Since(s.epoch) > 2*trackWait {
 			t.Errorf("waited %v for rungs that cannot come", time.Since(s.epoch))
 		}
 		s.checkShows("source", "")
@@ -286,7 +289,8 @@ func TestCodecThatCannotBeTranscodedEndsGeneration(t *testing.T) {
 				s.start()
 				p.stop()
 				s.announceBoth().camera(true, 320, service)
-				if s.run(maxMismatch + time.Second); !s.of("source").playlist.Endlist {
+				s.run(maxMismatch + time.Second)
+				if !s.of("source").playlist.Endlist {
 					t.Errorf("want the end:\n%s", s.of("source").text)
 				}
 			})

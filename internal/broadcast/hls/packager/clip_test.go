@@ -45,7 +45,8 @@ func (p *publisher) play(sender *recordingtest.Sender) *sfu.Track {
 	p.t.Helper()
 	source := &clipSource{packets: make(chan []byte, 256), done: p.ctx.Done()}
 	var err error
-	if source.track, err = p.claim.AddTrack(sfu.TrackConfig{Kind: sender.Clip.Kind(), Codec: sender.Clip.Codec}, source); err != nil {
+	source.track, err = p.claim.AddTrack(sfu.TrackConfig{Kind: sender.Clip.Kind(), Codec: sender.Clip.Codec}, source)
+	if err != nil {
 		p.t.Fatal(err)
 	}
 	sender.From = time.Since(p.epoch)

@@ -96,7 +96,8 @@ func TestE2EAACEncoderFails(t *testing.T) {
 			script := fmt.Sprintf("#!/bin/sh\necho $$ >'%s.pid'\nexec %s \"$@\"\n", wrapper, ffmpegs(t, i)[0])
 			syscall.ForkLock.RLock() // a child that inherited the open file would make it busy
 			err := os.WriteFile(wrapper, []byte(script), 0o700)
-			if syscall.ForkLock.RUnlock(); err != nil {
+			syscall.ForkLock.RUnlock()
+			if err != nil {
 				t.Fatal(err)
 			}
 			s := newStudio(t)

@@ -140,7 +140,8 @@ func bFrameClip(t *testing.T, from, to int) func(int) ([]byte, int) {
 	var packets [25]frameio.Packet
 	for i := range packets {
 		var err error
-		if packets[i], err = r.Read(); err != nil {
+		packets[i], err = r.Read()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -124,7 +124,8 @@ func (f *format) readHEVC(b []byte) (codecs.Codec, error) {
 		if len(rest) < 3 {
 			return nil, errRecord
 		}
-		if sets[i], rest = lastSet(rest[3:], int(binary.BigEndian.Uint16(rest[1:]))); len(sets[i]) == 0 {
+		sets[i], rest = lastSet(rest[3:], int(binary.BigEndian.Uint16(rest[1:])))
+		if len(sets[i]) == 0 {
 			return nil, errRecord
 		}
 	}

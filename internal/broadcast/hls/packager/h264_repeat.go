@@ -130,7 +130,8 @@ func (w *bitWriter) appendNAL(b []byte, header byte) []byte {
 		if zeros == 2 && c <= 3 { // emulation prevention, section 7.4.1
 			nal, zeros = append(nal, 3), 0
 		}
-		if zeros++; c != 0 {
+		zeros++
+		if c != 0 {
 			zeros = 0
 		}
 		nal = append(nal, c)

@@ -135,7 +135,8 @@ func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
 			if err != nil && formatErr == nil {
 				s.log.Warn("HLS cannot carry a video track", "error", err)
 			}
-			if described, formatErr = track, err; err != nil || current == nil || !bytes.Equal(next.init, current.init) {
+			described, formatErr = track, err
+			if err != nil || current == nil || !bytes.Equal(next.init, current.init) {
 				current = next
 			}
 		}

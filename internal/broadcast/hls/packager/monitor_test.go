@@ -130,19 +130,22 @@ func (m *monitor) read(name string, h *history, text []byte) {
 		}
 	}
 	m.readParts(name, h, p.MediaSequence+len(p.Segments), p.Parts, fail)
-	if h.text, h.playlist = text, &p; !p.Endlist {
+	h.text, h.playlist = text, &p
+	if !p.Endlist {
 		h.hint = p.PreloadHint.URI
 	}
 }
 
 func (m *monitor) readSegment(s *playlist.MediaSegment, seen seenSegment, fail func(string, ...any)) seenSegment {
-	if seen.duration, seen.gap = s.Duration, s.Gap; !s.Gap {
+	seen.duration, seen.gap = s.Duration, s.Gap
+	if !s.Gap {
 		seen.data = m.get(s.URI)
 	}
 	var joined []byte
 	var total time.Duration
 	for _, part := range s.Parts {
-		if total += part.Duration; !part.Gap {
+		total += part.Duration
+		if !part.Gap {
 			joined = append(joined, m.get(part.URI)...)
 		}
 	}

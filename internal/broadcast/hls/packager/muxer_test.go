@@ -42,7 +42,8 @@ func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs
 	}
 	if audioCodec != "" {
 		var err error
-		if b.audio, err = newAudioQueue(audioCodec, func(d time.Duration) { b.replaced += d }); err != nil {
+		b.audio, err = newAudioQueue(audioCodec, func(d time.Duration) { b.replaced += d })
+		if err != nil {
 			t.Fatal(err)
 		}
 		b.sound = &rendition{Name: "audio", Codec: audioCodec, Audio: true}
@@ -113,7 +114,8 @@ func (v *randomVideo) step(r *rand.Rand, now time.Duration) {
 		v.blank = v.paused && r.IntN(2) == 0
 	}
 	for ; v.next+v.delay <= now; v.next += v.interval + time.Duration(r.IntN(2000))*time.Microsecond {
-		if v.n++; v.paused {
+		v.n++
+		if v.paused {
 			continue
 		}
 		key = key || v.n%v.gop == 0
@@ -159,7 +161,8 @@ func TestPlaylistInvariants(t *testing.T) {
 					b.audio.push(audio, b.now)
 				}
 				b.step(20 * time.Millisecond)
-				if m.observe(); b.now-b.at > 5*time.Second {
+				m.observe()
+				if b.now-b.at > 5*time.Second {
 					t.Fatalf("the playlists are %v behind", b.now-b.at)
 				}
 			}
@@ -250,7 +253,8 @@ func TestQueueIsBounded(t *testing.T) {
 	q, _ := newVideoQueue(frames.H264)
 	data := make([]byte, 1<<20)
 	for n := range 200 {
-		if q.push(frame{at: time.Duration(n), tick: int64(n), key: n == 0, data: data}, 0); q.bytes > maxQueueBytes {
+		q.push(frame{at: time.Duration(n), tick: int64(n), key: n == 0, data: data}, 0)
+		if q.bytes > maxQueueBytes {
 			t.Fatalf("got %d bytes", q.bytes)
 		}
 	}

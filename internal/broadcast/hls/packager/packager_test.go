@@ -100,7 +100,8 @@ func TestRoomKinds(t *testing.T) {
 			index := s.start()
 			checkVariants(t, index, "source 160x80 avc1.42e01f")
 			s.run(5 * time.Second)
-			if s.checkComplete(s.of("source").tagged("v"), 150); len(index.Renditions) != 0 {
+			s.checkComplete(s.of("source").tagged("v"), 150)
+			if len(index.Renditions) != 0 {
 				t.Error("got an audio rendition")
 			}
 		})
@@ -147,7 +148,8 @@ func TestKeyframeIntervals(t *testing.T) {
 			s.start()
 			s.run(21 * time.Second)
 			h := s.of("source")
-			if s.checkComplete(h.tagged("v"), 750); s.packager.TargetDuration() != 11*time.Second || h.dependentSegments() != 0 {
+			s.checkComplete(h.tagged("v"), 750)
+			if s.packager.TargetDuration() != 11*time.Second || h.dependentSegments() != 0 {
 				t.Errorf("want target duration 11 and segments that start at keyframes:\n%s", h.text)
 			}
 		})
@@ -160,7 +162,8 @@ func TestKeyframeIntervals(t *testing.T) {
 			s.start()
 			s.run(12 * time.Second)
 			h := s.of("source")
-			if s.checkComplete(h.tagged("v"), 325); h.playlist.TargetDuration != 3 || h.dependentSegments() < 2 {
+			s.checkComplete(h.tagged("v"), 325)
+			if h.playlist.TargetDuration != 3 || h.dependentSegments() < 2 {
 				t.Errorf("want target duration 3 and cuts between keyframes:\n%s", h.text)
 			}
 		})
@@ -176,7 +179,8 @@ func TestBFrames(t *testing.T) {
 		samples := h.tagged("v")
 		s.checkTimes(samples[4:], 25, 81*time.Millisecond) // without sender reports, the clock is that of the P-frames
 		slices.SortFunc(samples, func(a, b tagged) int { return int(a.pts - b.pts) })
-		if s.checkComplete(samples[:len(samples)-3], 200); h.dependentSegments() != 0 {
+		s.checkComplete(samples[:len(samples)-3], 200)
+		if h.dependentSegments() != 0 {
 			t.Errorf("a segment does not start at a keyframe:\n%s", h.text)
 		}
 	})
@@ -275,10 +279,12 @@ func TestPublisherReturnsThenLeaves(t *testing.T) {
 		}
 		checkVariants(t, s.multivariant(), "source 320x160 avc1.42e01f,opus")
 		p.stop()
-		if s.run(maxAbsence - time.Second); s.packager.Ended() {
+		s.run(maxAbsence - time.Second)
+		if s.packager.Ended() {
 			t.Fatal("ended early")
 		}
-		if s.run(2 * time.Second); !s.packager.Ended() || !s.of("source").playlist.Endlist || !s.of("audio").playlist.Endlist {
+		s.run(2 * time.Second)
+		if !s.packager.Ended() || !s.of("source").playlist.Endlist || !s.of("audio").playlist.Endlist {
 			t.Errorf("want the end:\n%s", s.of("source").text)
 		}
 		if s.packager.Handover() != nil {
@@ -294,7 +300,8 @@ func TestRoomEnds(t *testing.T) {
 		if err := s.rooms.Delete(testRoom); err != nil {
 			t.Fatal(err)
 		}
-		if s.run(500 * time.Millisecond); !s.of("source").playlist.Endlist {
+		s.run(500 * time.Millisecond)
+		if !s.of("source").playlist.Endlist {
 			t.Errorf("want the end:\n%s", s.of("source").text)
 		}
 	})
@@ -364,7 +371,8 @@ func TestHandover(t *testing.T) {
 			t.Error("half a handover was accepted")
 		}
 		var err error
-		if s.cfg.Resume, err = DecodeHandover(&wire); err != nil {
+		s.cfg.Resume, err = DecodeHandover(&wire)
+		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(200 * time.Millisecond)

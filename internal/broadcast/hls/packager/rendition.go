@@ -160,7 +160,8 @@ func (r *rendition) rates() (peak, average int) {
 		// The peak counts runs of segments that are not too short (RFC 8216bis section 4.1).
 		size, length := 0, time.Duration(0)
 		for _, next := range r.Segments[i:] {
-			if size, length = size+next.size(), length+next.Duration; length >= minSegment {
+			size, length = size+next.size(), length+next.Duration
+			if length >= minSegment {
 				peak = max(peak, int(float64(8*size)/length.Seconds()))
 				break
 			}

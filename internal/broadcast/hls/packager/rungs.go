@@ -44,7 +44,8 @@ func (d *rungDemand) update(p *program, now time.Duration) {
 		d.close()
 		d.publication, d.want, d.release, d.missingSince = p.Publication, want, release, now
 	}
-	if d.last.State = transcode.Starting; d.status != nil {
+	d.last.State = transcode.Starting
+	if d.status != nil {
 		d.last = d.status(p.Publication)
 	}
 	if p.Muted || !d.missing(p) {

@@ -44,7 +44,8 @@ func (s *studio) transcode(p *publisher, source *stream) *transcoder {
 		c.holds, c.want = c.holds+1, w
 		p.wg.Go(func() {
 			time.Sleep(c.startup)
-			if add("t80", 160); w.Repair {
+			add("t80", 160)
+			if w.Repair {
 				add("t160", 320)
 			}
 		})
@@ -76,7 +77,8 @@ func TestRungRestart(t *testing.T) {
 		}
 		s.checkComplete(s.of("source").tagged("v"), 225)
 		s.checkTimes(s.of("source").tagged("v"), 25, time.Millisecond)
-		if s.packager.Close(); c.holds != 0 {
+		s.packager.Close()
+		if c.holds != 0 {
 			t.Errorf("got %d holds after Close", c.holds)
 		}
 	})
@@ -102,7 +104,8 @@ func TestRungsReplaceSource(t *testing.T) {
 				if want := (transcode.Want{Repair: true, Keyframes: source.gop > 25}); c.want != want || c.holds != 1 {
 					t.Errorf("got %d holds for %+v, want 1 for %+v", c.holds, c.want, want)
 				}
-				if s.checkComplete(h.tagged("t160"), 250); h.playlist.TargetDuration != 3 || h.dependentSegments() != 0 {
+				s.checkComplete(h.tagged("t160"), 250)
+				if h.playlist.TargetDuration != 3 || h.dependentSegments() != 0 {
 					t.Errorf("want target duration 3 and segments that start at keyframes:\n%s", h.text)
 				}
 			})
@@ -127,7 +130,8 @@ func TestOldCachedKeyframeNeedsNoRepair(t *testing.T) {
 		c := s.transcode(p, source)
 		s.cfg.Hold = func(_ string, w transcode.Want) func() { c.want = w; return func() {} } // the rungs never come
 		checkVariants(t, s.start(), "source 320x160 avc1.42e01f,opus")
-		if s.packager.Close(); c.want != (transcode.Want{}) || s.packager.TargetDuration() != minTarget {
+		s.packager.Close()
+		if c.want != (transcode.Want{}) || s.packager.TargetDuration() != minTarget {
 			t.Errorf("got %+v and target duration %v for a publisher that answers keyframe requests", c.want, s.packager.TargetDuration())
 		}
 	})
@@ -184,7 +188,8 @@ func TestTranscoderUnavailable(t *testing.T) {
 		inStudio(t, func(t *testing.T, s *studio) {
 			unavailable(s)
 			s.onAir(&stream{gop: 25})
-			if checkVariants(t, s.start(), "source 160x80 avc1.42e01f,opus"); time.Since(s.epoch) > 3*time.Second {
+			checkVariants(t, s.start(), "source 160x80 avc1.42e01f,opus")
+			if time.Since(s.epoch) > 3*time.Second {
 				t.Errorf("waited %v for rungs that cannot come", time.Since(s.epoch))
 			}
 		})
@@ -207,7 +212,8 @@ func TestCodecChangeEndsGeneration(t *testing.T) {
 		s.start()
 		p.stop()
 		s.onAir(&stream{codec: vp8Codec, gop: 25})
-		if s.run(maxMismatch + time.Second); !s.of("source").playlist.Endlist {
+		s.run(maxMismatch + time.Second)
+		if !s.of("source").playlist.Endlist {
 			t.Errorf("want the end:\n%s", s.of("source").text)
 		}
 	})

@@ -84,7 +84,8 @@ func (s *slot) choose(layers []*playout.Layer, rungsPending, transcodes bool) *p
 // claim ranks the slots that show one layer. Only the first is listed for new players.
 func (s *slot) claim(l *playout.Layer) (rank int) {
 	for _, holds := range []bool{s.rendition.Codec == l.Codec, s.rendition.Top, s.matches(l)} {
-		if rank *= 2; holds {
+		rank *= 2
+		if holds {
 			rank++
 		}
 	}

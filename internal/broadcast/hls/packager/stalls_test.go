@@ -27,7 +27,8 @@ func TestStallsLoseNothing(t *testing.T) {
 					}
 					s.maxLag += length
 					p := s.publish("main", video)
-					if p.audio("a"); video {
+					p.audio("a")
+					if video {
 						p.send(&stream{tag: "v", gop: 25})
 					}
 					time.Sleep(100 * time.Millisecond)
@@ -64,7 +65,8 @@ func TestReplacedAudioIsCountedAndLogged(t *testing.T) {
 		s.mute(sfu.Muted{Audio: true})
 		s.run(3 * time.Second)
 		s.mute(sfu.Muted{})
-		if s.run(time.Second); s.cfg.Silence.Late() != 0 {
+		s.run(time.Second)
+		if s.cfg.Silence.Late() != 0 {
 			t.Errorf("got %v of late audio after a pause and a mute, want none", s.cfg.Silence.Late())
 		}
 		from := int(time.Since(s.epoch) / audioInterval)
@@ -195,7 +197,8 @@ func (s *randomShow) session(tag string) {
 		func() { audio, audible = p.audio(tag), time.Since(s.epoch)+2*tickInterval },
 	}
 	first, late := s.r.IntN(2), s.r.IntN(2) == 0
-	if tracks[first](); !late {
+	tracks[first]()
+	if !late {
 		tracks[1-first]()
 	}
 	if s.packager == nil {

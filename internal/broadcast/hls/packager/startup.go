@@ -52,7 +52,8 @@ func (p *pipeline) tryStart(now time.Duration) error {
 		if !known && waited < maxStartup {
 			return nil
 		}
-		if longest = max(longest, length); len(s.times) > 0 {
+		longest = max(longest, length)
+		if len(s.times) > 0 {
 			at = max(at, s.times[0])
 		}
 	}

@@ -67,7 +67,8 @@ func (s *studio) launch() {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(p.Close)
-	if s.packager = p; s.cfg.Resume == nil {
+	s.packager = p
+	if s.cfg.Resume == nil {
 		s.monitor = newMonitor(s.t, p.window)
 	}
 	s.window = p.window
@@ -212,7 +213,8 @@ func (p *publisher) send(v *stream) *stream {
 	cfg := source.TrackConfig()
 	v.source = source
 	var err error
-	if cfg.RID = v.rid; v.from != nil {
+	cfg.RID = v.rid
+	if v.from != nil {
 		v.track, err = v.from.track.Derive(cfg, source)
 	} else {
 		v.track, err = p.claim.AddTrack(cfg, source)
@@ -250,7 +252,8 @@ func (v *stream) frame(n int, first bool) (data []byte, shown int) {
 		return v.frames(n)
 	}
 	key := first || v.gop > 0 && n%v.gop == 0 || v.gop == 0 && v.asked.Swap(false)
-	if shown = n; v.reorders && !key {
+	shown = n
+	if v.reorders && !key {
 		shown += [3]int{-1, 2, -1}[n%v.gop%3]
 	}
 	tag := fmt.Sprintf("#%s:%d#", v.tag, shown)

@@ -75,7 +75,8 @@ func (q *videoQueue) push(f frame, now time.Duration) {
 		q.drop(len(q.frames))
 		q.needKey = true
 	}
-	if q.needKey = q.needKey && !f.key; q.needKey {
+	q.needKey = q.needKey && !f.key
+	if q.needKey {
 		return
 	}
 	if f.key {

@@ -289,7 +289,8 @@ func (w *window) dropMedia(from, to int, limit int64) {
 			}
 			w.remove(r.Segments[i])
 			gap := r.Segments[i].asGap()
-			if r.Segments[i] = gap; w.objects[gap.InitName].segment == nil {
+			r.Segments[i] = gap
+			if w.objects[gap.InitName].segment == nil {
 				w.objects[gap.InitName] = object{gap, initSection}
 			}
 		}

@@ -19,7 +19,8 @@ func TestE2EAdaptCost(t *testing.T) {
 		ratios = append(ratios, float64(on.node.CPU(t)-a)/float64(off.node.CPU(t)-b))
 	}
 	slices.Sort(ratios)
-	if t.Logf("processor time, on against off: %.2f", ratios); ratios[len(ratios)/2] > 1.2 {
+	t.Logf("processor time, on against off: %.2f", ratios)
+	if ratios[len(ratios)/2] > 1.2 {
 		t.Error("want a median of 1.2 at most")
 	}
 }

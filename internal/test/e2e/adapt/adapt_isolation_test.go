@@ -95,7 +95,8 @@ func TestE2EAdaptIsolatesBadLinks(t *testing.T) {
 			return harness.Metric(t, g.node, "sluice_viewers_lowered")+harness.Metric(t, g.node, "sluice_viewers_paused") >= float64(bad)
 		})
 	}
-	if slices.Sort(with); with[len(with)/2] > without+5*time.Millisecond {
+	slices.Sort(with)
+	if with[len(with)/2] > without+5*time.Millisecond {
 		t.Error("want p99 within 5 ms")
 	}
 
@@ -105,7 +106,8 @@ func TestE2EAdaptIsolatesBadLinks(t *testing.T) {
 	}
 	harness.Pause(t, time.Second)
 	got := g.top.Requests.Load() - before
-	if t.Logf("%d viewers request a keyframe at once: %d requests to the publisher in a second", len(g.healthy), got); got > 2 {
+	t.Logf("%d viewers request a keyframe at once: %d requests to the publisher in a second", len(g.healthy), got)
+	if got > 2 {
 		t.Fail()
 	}
 }

@@ -39,7 +39,8 @@ func TestE2EREMB(t *testing.T) {
 		link.Up.Set(gatewaytest.Impairment{Rate: 150_000, Queue: time.Minute})
 		waitForRate("decrease", 5*time.Second, func(kbps float64) bool { return kbps < 150 })
 		harness.Pause(t, 15*time.Second)
-		if t.Logf("%s: a queue of %v", name, link.Up.Queued()); link.Up.Queued() > time.Second {
+		t.Logf("%s: a queue of %v", name, link.Up.Queued())
+		if link.Up.Queued() > time.Second {
 			t.Error("want the queue to drain")
 		}
 		link.Up.Set(gatewaytest.Impairment{})

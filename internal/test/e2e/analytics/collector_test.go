@@ -105,7 +105,8 @@ func TestE2ECollectorReportsDirectPaths(t *testing.T) {
 		got = append(got, strings.Join([]string{e.Identity, e.Publication, e.Before, e.After, e.Cause}, " "))
 	}
 	want := []string{"ann bob gateway direct connected", "bob ann gateway direct connected"}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -33,7 +33,8 @@ func TestE2EParquetAtShutdown(t *testing.T) {
 		began := time.Now()
 		err := b.Stop()
 		took := time.Since(began)
-		if t.Logf("%s: stopped in %v", room, took); err != nil || took > testwait.Limit(2*time.Second) {
+		t.Logf("%s: stopped in %v", room, took)
+		if err != nil || took > testwait.Limit(2*time.Second) {
 			t.Errorf("got %v after %v, want a clean stop within 2s", err, took)
 		}
 		return strings.Join(b.Output(), "\n")
@@ -62,7 +63,8 @@ func TestE2EParquetAtShutdown(t *testing.T) {
 			}
 		}
 	}
-	if slices.Sort(rooms); !slices.Equal(rooms, []string{"stalled", "working"}) {
+	slices.Sort(rooms)
+	if !slices.Equal(rooms, []string{"stalled", "working"}) {
 		t.Errorf("got summaries of %q, want one of each run", rooms)
 	}
 }

@@ -63,7 +63,8 @@ func TestE2EBudget(t *testing.T) {
 		t.Helper()
 		from := time.Now()
 		testwait.Eventually(t, what, func() bool { return holds(widths()) })
-		if t.Logf("%s: the widths are %v after %v", what, widths(), time.Since(from).Round(time.Millisecond)); time.Since(from) > testwait.Limit(within) {
+		t.Logf("%s: the widths are %v after %v", what, widths(), time.Since(from).Round(time.Millisecond))
+		if time.Since(from) > testwait.Limit(within) {
 			t.Errorf("want at most %v", within)
 		}
 	}
@@ -88,7 +89,8 @@ func TestE2EBudget(t *testing.T) {
 	}
 	rate := float64(offered.Load()-bytes) * 8 / 1000 / time.Since(from).Seconds()
 	dropped = link.Down.Counts().Overflowed - dropped
-	if t.Logf("%.0f kbit/s were sent into the link of %d, which dropped %d packets", rate, kbps, dropped); rate >= kbps || dropped > 20 {
+	t.Logf("%.0f kbit/s were sent into the link of %d, which dropped %d packets", rate, kbps, dropped)
+	if rate >= kbps || dropped > 20 {
 		t.Error("want less than its rate, and at most 20 drops")
 	}
 

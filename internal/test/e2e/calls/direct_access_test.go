@@ -61,7 +61,8 @@ func TestE2EDirectCallLimitsOffers(t *testing.T) {
 	})(window.sluice)`, nil)
 	ann.WaitFor(`window.last === '19'`, harness.JoinLimit)
 	var created int
-	if ann.Eval(`window.__probe.connections.length - window.before`, &created); created > 3 {
+	ann.Eval(`window.__probe.connections.length - window.before`, &created)
+	if created > 3 {
 		t.Errorf("got %d connections for a burst of 20 offers, want one a second", created)
 	}
 	checkAllVideo(t, guests)

@@ -186,7 +186,8 @@ func (c *largeCall) waitForMoving(want int) {
 	for deadline := time.Now().Add(harness.JoinLimit); time.Now().Before(deadline); {
 		before := c.received()
 		time.Sleep(700 * time.Millisecond)
-		if got = c.received().movingSince(before); got == want {
+		got = c.received().movingSince(before)
+		if got == want {
 			return
 		}
 	}

@@ -87,7 +87,8 @@ func measureTurns(c *largeCall, turns ...int) float64 {
 		}
 		now := c.positions()
 		maps.DeleteFunc(now, func(name, position string) bool { return positions[name] == position })
-		if delete(now, talkerName(i)); len(now) > 0 {
+		delete(now, talkerName(i))
+		if len(now) > 0 {
 			c.t.Errorf("these tiles moved when %s spoke: %v", talkerName(i), now)
 		}
 	}
@@ -120,7 +121,8 @@ func checkPaging(c *largeCall, pages int) {
 		c.Click("page-next")
 	}
 	var wrong []string
-	if c.Eval(`(clearInterval(window.sampler), [...window.wrongPictures])`, &wrong); len(wrong) > 0 {
+	c.Eval(`(clearInterval(window.sampler), [...window.wrongPictures])`, &wrong)
+	if len(wrong) > 0 {
 		c.t.Errorf("these tiles showed another talker's picture: %v", wrong)
 	}
 	c.t.Logf("after a page turn, all video is shown in %v", took[1:])
@@ -204,7 +206,8 @@ func TestE2ELargeCallSurvivesDrain(t *testing.T) {
 	for {
 		c.enter(b)
 		c.WaitFor(`window.__probe.posts > 2 && window.sluice.call.camera.answer && [...window.sluice.call.players.values()].some((p) => p.answer)`, harness.JoinLimit)
-		if c.Eval(`window.__probe.session.match(/\/s\/([^.]+)/)[1]`, &serving); serving != placement.Owner {
+		c.Eval(`window.__probe.session.match(/\/s\/([^.]+)/)[1]`, &serving)
+		if serving != placement.Owner {
 			break
 		}
 		c.Click("leave")

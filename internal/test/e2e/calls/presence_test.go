@@ -159,7 +159,8 @@ func TestE2ERingInCluster(t *testing.T) {
 			devices[to].WantCall(call, "declined")
 		}
 	}
-	if t.Logf("the slowest of 6 rings between nodes took %v", slowest.Round(time.Millisecond)); slowest > 300*time.Millisecond {
+	t.Logf("the slowest of 6 rings between nodes took %v", slowest.Round(time.Millisecond))
+	if slowest > 300*time.Millisecond {
 		t.Errorf("got a ring after %v, want at most 300 ms", slowest)
 	}
 

@@ -48,7 +48,8 @@ func (s *switchSource) Packet(p *rtp.Packet) {
 		id := uint16(1<<15 - 100 + n)
 		p.Payload = append([]byte{0x80 | p.Payload[0]&0x10, 0xe0, 0x80 | byte(id>>8), byte(id), byte(n), 0}, p.Payload[bitstream.ParseVP8(p.Payload).Length:]...)
 	}
-	if s.packets <- p; !p.Marker {
+	s.packets <- p
+	if !p.Marker {
 		return
 	}
 	s.timestamps = append(s.timestamps, p.Timestamp)
@@ -84,7 +85,8 @@ func switchClips(t *testing.T) map[string]*recordingtest.Clip {
 		for i, annexB := range clip.Frames {
 			clip.Frames[i] = nil
 			for nal := range bytes.SplitSeq(annexB, []byte{0, 0, 1}) {
-				if nal = bytes.TrimRight(nal, "\x00"); len(nal) > 0 {
+				nal = bytes.TrimRight(nal, "\x00")
+				if len(nal) > 0 {
 					clip.Frames[i] = append(binary.BigEndian.AppendUint32(clip.Frames[i], uint32(len(nal))), nal...)
 				}
 			}

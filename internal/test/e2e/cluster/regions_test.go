@@ -149,7 +149,8 @@ func (r *regionalRoom) wantAllFrames(what string, since time.Time, limit time.Du
 	r.t.Helper()
 	harness.Pause(r.t, 2*harness.SettleTime)
 	w := harness.SummarizePlayback(r.t, since.Add(-harness.SettleTime/2), time.Now().Add(-harness.SettleTime), r.viewers)
-	if r.t.Logf("regions: %s: %v", what, w); w.Missing > 0 || w.Frames == 0 || w.Pause > limit {
+	r.t.Logf("regions: %s: %v", what, w)
+	if w.Missing > 0 || w.Frames == 0 || w.Pause > limit {
 		r.t.Errorf("%s: want all frames, and no pause above %v", what, limit)
 	}
 }
@@ -318,7 +319,8 @@ func TestE2ERegionTranscode(t *testing.T) {
 	before, start := sent(), time.Now()
 	fixture.LadderAwaitFrames(t, viewer.PacketViewer, 3*30)
 	rate := (sent() - before) * 8 / 1000 / time.Since(start).Seconds()
-	if t.Logf("regions: %.0f kbit/s enter the region for a 60 kbit/s layer of a 600 kbit/s source", rate); rate > 150 {
+	t.Logf("regions: %.0f kbit/s enter the region for a 60 kbit/s layer of a 600 kbit/s source", rate)
+	if rate > 150 {
 		t.Error("want only that layer")
 	}
 }

@@ -269,7 +269,8 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 		registry.Add(o.wrap)
 	}
 	api := webrtc.NewAPI(webrtc.WithMediaEngine(engine), webrtc.WithSettingEngine(settings), webrtc.WithInterceptorRegistry(registry))
-	if p.pc, err = api.NewPeerConnection(webrtc.Configuration{}); err != nil {
+	p.pc, err = api.NewPeerConnection(webrtc.Configuration{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

@@ -41,7 +41,8 @@ func TestE2ELipSync(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "recording")
 			fixture.WriteFile(t, file, api.Do(200, "GET", path+"/file", "").Body)
 			offsets := recordingtest.Offsets(t, file)
-			if t.Log(offsets); len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
+			t.Log(offsets)
+			if len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
 				t.Errorf("got beeps %v after their flashes, want at least 5, all within 45 ms", offsets)
 			}
 		})

@@ -72,7 +72,8 @@ func TestE2EInputLimits(t *testing.T) {
 	var longest time.Duration
 	for end, f := time.Now(), fixture.NextFrame(t, viewer); f.At.Before(end); {
 		next := fixture.NextFrame(t, viewer)
-		if last++; f.Number != last {
+		last++
+		if f.Number != last {
 			t.Fatalf("the viewer got frame %d, want %d", f.Number, last)
 		}
 		f, longest = next, max(longest, next.At.Sub(f.At))
@@ -114,7 +115,8 @@ func (n *cappedNode) wantRefusal(t *testing.T, name, reason, resource string, ex
 	room, begun := n.newRoom(t), time.Now()
 	exceed(room)
 	took := time.Since(begun)
-	if t.Logf("%s: refused after %v", name, took.Round(100*time.Microsecond)); took > testwait.Limit(3*time.Second) {
+	t.Logf("%s: refused after %v", name, took.Round(100*time.Microsecond))
+	if took > testwait.Limit(3*time.Second) {
 		t.Errorf("%s: want at most 3 s", name)
 	}
 	testwait.Eventually(t, name+" is logged", func() bool { return strings.Contains(strings.Join(n.Output(), "\n"), reason) })
@@ -385,7 +387,8 @@ func (n *cappedNode) exceedTimeouts(t *testing.T) {
 		clients.Go(func() {
 			wait()
 			took := time.Since(begun)
-			if t.Logf("silence, %s: closed after %v", name, took.Round(time.Millisecond)); took < 10*time.Second || took > testwait.Limit(12*time.Second) {
+			t.Logf("silence, %s: closed after %v", name, took.Round(time.Millisecond))
+			if took < 10*time.Second || took > testwait.Limit(12*time.Second) {
 				t.Errorf("%s: want 10 s", name)
 			}
 		})

@@ -55,7 +55,8 @@ func TestE2EHLSAndMix(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "hls.mkv")
 			recordingtest.FFmpeg(t, "-v", "fatal", "-i", server+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
 			frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file)
-			if t.Log(frames, offsets); slices.Min(frames) < 200 || len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
+			t.Log(frames, offsets)
+			if slices.Min(frames) < 200 || len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
 				t.Errorf("got %v frames and beeps %v after their flashes, want 200 frames and 5 beeps, all within 45 ms", frames, offsets)
 			}
 		})
@@ -99,7 +100,8 @@ func withoutNegativeOffsets(t *testing.T, server string) string {
 		r.Out.Header.Del("Range")
 	}})
 	t.Cleanup(func() {
-		if proxy.Close(); !reordered.Load() {
+		proxy.Close()
+		if !reordered.Load() {
 			t.Error("got no B-frames")
 		}
 	})

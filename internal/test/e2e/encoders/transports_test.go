@@ -68,7 +68,8 @@ func TestE2EEncryptedTransports(t *testing.T) {
 				send("-f", "mpegts", "srt://"+relay.Addr.String()+query)
 				wantWholeClip(t, v, gatewaytest.LoopH264(video))
 				up := relay.Up.Counts()
-				if t.Logf("lost %d of %d datagrams", up.Lost, up.In); up.Lost == 0 {
+				t.Logf("lost %d of %d datagrams", up.Lost, up.In)
+				if up.Lost == 0 {
 					t.Error("got no loss")
 				}
 			})
@@ -94,7 +95,10 @@ func wantWholeClip(t *testing.T, v *gatewaytest.Viewer, sent func(n int) []byte)
 			if err := ogg.WriteRTP(&rtp.Packet{Header: rtp.Header{Timestamp: uint32(960 * packets)}, Payload: f.Data}); err != nil {
 				t.Fatal(err)
 			}
-		} else if pictures++; pictures <= 300 && !bytes.Equal(lastNAL(f.Data), lastNAL(sent(pictures-1))) {
+			continue
+		}
+		pictures++
+		if pictures <= 300 && !bytes.Equal(lastNAL(f.Data), lastNAL(sent(pictures-1))) {
 			t.Fatalf("picture %d differs from the one sent", pictures)
 		}
 	}

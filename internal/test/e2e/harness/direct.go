@@ -112,7 +112,8 @@ func (c *DirectCall) Await(what string, limit time.Duration, ok func(DirectState
 	defer tick.Stop()
 	for ; ; <-tick.C {
 		var s DirectState
-		if c.Request("GET", "/v1/rooms/duo/direct", "", &s); ok(s) {
+		c.Request("GET", "/v1/rooms/duo/direct", "", &s)
+		if ok(s) {
 			return s
 		}
 		if time.Now().After(deadline) {

@@ -39,7 +39,8 @@ func hlsStartLadder(t *testing.T) (n *gatewaytest.Binary, audio string, video []
 	var index string
 	// The transcoder has a low priority, so on a busy machine it starts late.
 	for deadline := time.Now().Add(3 * time.Minute); len(hlsVariant.FindAllString(index, -1)) < 2; harness.Pause(t, 200*time.Millisecond) {
-		if _, index = fixture.Get(t, http.DefaultClient, n.URL+fixture.HLSIndex); time.Now().After(deadline) {
+		_, index = fixture.Get(t, http.DefaultClient, n.URL+fixture.HLSIndex)
+		if time.Now().After(deadline) {
 			t.Fatalf("got %s, want a playlist with the rung", index)
 		}
 	}
@@ -104,7 +105,8 @@ func TestE2EHLSMemory(t *testing.T) {
 			if parts, _ := audience.measure(t, round); parts < 45 {
 				t.Errorf("a viewer got %d parts in %v, want about 90", parts, round)
 			}
-			if audience.close(); t.Failed() {
+			audience.close()
+			if t.Failed() {
 				t.FailNow()
 			}
 			heap := harness.LiveHeap(t, n)

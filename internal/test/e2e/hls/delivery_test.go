@@ -65,7 +65,8 @@ func TestE2EHLSBehindNginx(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Close = true; len(headers) > 0 {
+		r.Close = true
+		if len(headers) > 0 {
 			r.Header.Set(headers[0], headers[1])
 		}
 		resp, err := http.DefaultClient.Do(r)

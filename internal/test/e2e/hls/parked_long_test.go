@@ -84,7 +84,8 @@ func TestE2EHLSParkedRequests(t *testing.T) {
 	var waits []time.Duration
 	for range connections * reloads {
 		r := <-results
-		if statuses[r.Status]++; r.Status == http.StatusServiceUnavailable {
+		statuses[r.Status]++
+		if r.Status == http.StatusServiceUnavailable {
 			waits = append(waits, r.At.Sub(begun))
 		}
 	}

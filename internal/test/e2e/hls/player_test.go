@@ -27,7 +27,8 @@ func TestE2EPlayerFallsBackWhenFull(t *testing.T) {
 	second.Click("#again") // a request after the first refusal has time to finish
 	second.Until(`sluice.session.attempts > 1 && sluice.session.state === 'retrying'`)
 	var silent bool
-	if second.Run(noHLSRequest, &silent); !silent {
+	second.Run(noHLSRequest, &silent)
+	if !silent {
 		t.Fatal("got a request for HLS in a room without it, want none")
 	}
 	s.Call("PATCH", "/v1/rooms/show", `{"hls":true}`)

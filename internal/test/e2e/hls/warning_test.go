@@ -17,7 +17,8 @@ func TestE2EPublishPageSuitsHLS(t *testing.T) {
 	p.Resize(1100, 700)
 	p.Until(`(await sluice.stats())?.video?.codec`)
 	var codec string
-	if p.Run(`(await sluice.stats()).video.codec`, &codec); codec != "H264" {
+	p.Run(`(await sluice.stats()).video.codec`, &codec)
+	if codec != "H264" {
 		t.Errorf("got %s with the automatic codec, want H264", codec)
 	}
 

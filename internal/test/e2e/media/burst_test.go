@@ -43,7 +43,8 @@ func (s show) join(t *testing.T, link *gatewaytest.UDPRelay) {
 	defer p.Close()
 	r := p.WaitFrames(1, harness.JoinLimit)
 	took := harness.Milliseconds(r.FirstFrame - r.Started)
-	if t.Logf("Chromium's first frame: %v", took); took > 1500*time.Millisecond {
+	t.Logf("Chromium's first frame: %v", took)
+	if took > 1500*time.Millisecond {
 		t.Error("want 1.5 s at most")
 	}
 }
@@ -95,7 +96,8 @@ func TestE2EBrowserMissesItsStart(t *testing.T) {
 				}
 			}
 			link.Store(gatewaytest.NewUDPRelay(t, s.node.Media, 1, up, down))
-			if s.join(t, link.Load()); link.Load().Down.Counts().Lost == 0 {
+			s.join(t, link.Load())
+			if link.Load().Down.Counts().Lost == 0 {
 				t.Error("nothing was lost")
 			}
 		})

@@ -21,7 +21,8 @@ import (
 func (p adminPage) audit(name string) {
 	p.t.Helper()
 	var loaded bool
-	if p.Run(`'axe' in window`, &loaded); !loaded {
+	p.Run(`'axe' in window`, &loaded)
+	if !loaded {
 		source, err := os.ReadFile(filepath.Join(gatewaytest.Root(p.t), "web", "node_modules", "axe-core", "axe.min.js"))
 		if err != nil {
 			p.t.Fatalf("%v: run scripts/deps js", err)

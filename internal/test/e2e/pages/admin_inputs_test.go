@@ -109,7 +109,8 @@ func TestE2EAdminInputsWithoutFFmpeg(t *testing.T) {
 	p.Run(`((real) => { window.sent = 0; window.fetch = (...args) => (sent++, real(...args)); })(window.fetch)`, nil)
 	harness.Pause(t, 3*time.Second)
 	var sent int
-	if p.Run(`sent`, &sent); sent != 0 {
+	p.Run(`sent`, &sent)
+	if sent != 0 {
 		t.Errorf("got %d requests from a hidden page, want none", sent)
 	}
 	p.Run(`delete document.hidden, document.dispatchEvent(new Event('visibilitychange'))`, nil)

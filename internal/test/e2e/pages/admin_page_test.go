@@ -93,7 +93,8 @@ func (p adminPage) save() {
 func (p adminPage) checkClean() {
 	p.t.Helper()
 	var injected bool
-	if p.Run(`q('#injected') !== null`, &injected); injected {
+	p.Run(`q('#injected') !== null`, &injected)
+	if injected {
 		p.t.Error("the page has parsed a user's text as HTML")
 	}
 	harness.CheckNoPageErrors(p.t, p.Page.Page)

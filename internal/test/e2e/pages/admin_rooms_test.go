@@ -52,7 +52,8 @@ func (p adminPage) tabTo(selector string) {
 	p.Until(fmt.Sprintf(`q(%q)?.checkVisibility()`, selector))
 	for range 60 {
 		var focused bool
-		if p.Run(fmt.Sprintf(`document.activeElement.matches(%q)`, selector), &focused); focused {
+		p.Run(fmt.Sprintf(`document.activeElement.matches(%q)`, selector), &focused)
+		if focused {
 			return
 		}
 		p.Type(keyTab)
@@ -126,7 +127,8 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	p.set("#room-history", "20")
 	p.save()
 	var patches []string
-	if p.Run(`patches`, &patches); !slices.Equal(patches, []string{`{"history":20} true`}) {
+	p.Run(`patches`, &patches)
+	if !slices.Equal(patches, []string{`{"history":20} true`}) {
 		t.Errorf("got the patches %q, want one with only history, and If-Match", patches)
 	}
 

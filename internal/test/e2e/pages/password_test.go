@@ -19,7 +19,8 @@ func TestE2EPasswordOnPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _ = resp.Body.Close(); resp.StatusCode != http.StatusCreated { // only the status matters
+	_ = resp.Body.Close()
+	if resp.StatusCode != http.StatusCreated { // only the status matters
 		t.Fatalf("create room: got %d", resp.StatusCode)
 	}
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})

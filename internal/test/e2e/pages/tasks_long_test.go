@@ -61,7 +61,8 @@ func TestE2EFirstBroadcast(t *testing.T) {
 	p.Run(`((write) => { navigator.clipboard.writeText = (text) => write(window.copied = text); })(navigator.clipboard.writeText.bind(navigator.clipboard))`, nil)
 	click("[data-copy=ffmpeg] button")
 	p.Until(`'copied' in window`)
-	if t.Logf("%d clicks", clicks); clicks > 5 {
+	t.Logf("%d clicks", clicks)
+	if clicks > 5 {
 		t.Error("want at most 5")
 	}
 	var command string

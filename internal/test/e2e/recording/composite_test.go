@@ -179,12 +179,14 @@ func checkMeeting(t *testing.T, p harness.Page, layout string, views []meetingVi
 	p.Until(`q('video').currentTime > 1 && q('video').videoWidth === 1280 && q('video').webkitAudioDecodedByteCount > 0`)
 	p.Run(`q('video').pause()`, nil)
 	var beeps, offsets []float64
-	if p.Run(`beeps()`, &beeps); len(beeps) != 14 {
+	p.Run(`beeps()`, &beeps)
+	if len(beeps) != 14 {
 		t.Fatalf("%s: got beeps at %v s, want 14", layout, beeps)
 	}
 	for i, view := range views {
 		var got string
-		if p.Run(fmt.Sprintf(`colorsAt(%f, [%s])`, beeps[view.beep]+0.2, view.points), &got); got != view.colors {
+		p.Run(fmt.Sprintf(`colorsAt(%f, [%s])`, beeps[view.beep]+0.2, view.points), &got)
+		if got != view.colors {
 			t.Errorf("%s, after beep %d: got %q, want %q", layout, view.beep, got, view.colors)
 		}
 		p.Screenshot(fmt.Sprintf("composite-%s-%d", layout, i))

@@ -38,10 +38,12 @@ func TestE2ERecordCost(t *testing.T) {
 			cfg.WHIP, cfg.WHEP, cfg.Viewers = n.URL+"/whip/"+room, n.URL+"/whep/"+room, []int{20}
 			cfg.Settle, cfg.Duration, cfg.Sample = 2*time.Second, 8*time.Second, 1
 			report, err := bench.Run(t.Context(), cfg)
-			if measuring.Wait(); err != nil || !report.Served() || report.Steps[0].Media.Missing > 0 {
+			measuring.Wait()
+			if err != nil || !report.Served() || report.Steps[0].Media.Missing > 0 {
 				t.Fatalf("got %+v, %v", report, err)
 			}
-			if p99[on] = append(p99[on], report.Steps[0].Media.Latency.P99); on == 1 {
+			p99[on] = append(p99[on], report.Steps[0].Media.Latency.P99)
+			if on == 1 {
 				var r fixture.RecordingJSON
 				took := cpuDuring(t, n, func() { r = harness.StopRecording(t, n.URL, room) })
 				if !r.Complete || r.Bytes < 2<<20 {

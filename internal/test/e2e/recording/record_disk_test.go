@@ -33,7 +33,8 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	t.Helper()
 	disk := gatewaytest.NewDisk(t, 32)
 	n := gatewaytest.Start(t, fixture.WithRecording, func(c *gateway.Config) {
-		if c.RecordDir = disk.Dir; fault == "filling" {
+		c.RecordDir = disk.Dir
+		if fault == "filling" {
 			c.RecordMinFree = gateway.Size(disk.Available() - 2500<<10)
 		}
 	})

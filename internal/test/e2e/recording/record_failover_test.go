@@ -132,7 +132,8 @@ func TestE2EStoredRecordingOutlivesItsNode(t *testing.T) {
 		a.Do(200, "POST", url+"/stop", "")
 		a.Do(204, "DELETE", url, "")
 		a.Do(404, "GET", url, "")
-		if ids = ids[1:]; len(s3.Objects()) < 2*len(ids) || slices.Contains(s3.Objects(), "demo/"+filepath.Base(url)+"/0.mp4") {
+		ids = ids[1:]
+		if len(s3.Objects()) < 2*len(ids) || slices.Contains(s3.Objects(), "demo/"+filepath.Base(url)+"/0.mp4") {
 			t.Errorf("the store has %v after the deletion of %s", s3.Objects(), url)
 		}
 	}

@@ -53,7 +53,8 @@ func (h *readyReceiver) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	defer h.mu.Unlock()
 	id := r.Header.Get("webhook-id")
 	if before, known := h.ids[e.Data.Recording]; known {
-		if h.duplicates++; before != id {
+		h.duplicates++
+		if before != id {
 			h.t.Errorf("%s was delivered with the IDs %s and %s", body, before, id)
 		}
 	}
@@ -101,7 +102,8 @@ func TestE2ERecordKills(t *testing.T) {
 		running.Go(func() { t.Run(fmt.Sprint(i), func(t *testing.T) { k.node(t, i, rounds, &killed) }) })
 	}
 	running.Wait()
-	if receiver.Close(); t.Failed() {
+	receiver.Close()
+	if t.Failed() {
 		return
 	}
 	for key, want := range k.sums {
@@ -172,7 +174,8 @@ func (k *killRun) check(t *testing.T, r fixture.RecordingJSON, missing int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range r.Parts {
-		if k.sums[r.Room+"/"+r.ID+"/"+p.File] = p.SHA256; p.Tracks[0].Kind == "video" {
+		k.sums[r.Room+"/"+r.ID+"/"+p.File] = p.SHA256
+		if p.Tracks[0].Kind == "video" {
 			missing -= p.Tracks[0].Frames
 		}
 	}

@@ -50,7 +50,8 @@ func TestE2ETranscodeDelay(t *testing.T) {
 					delays = append(delays, at.Sub(source).Round(100*time.Microsecond))
 				}
 			}
-			if slices.Sort(delays); len(delays) < 400 {
+			slices.Sort(delays)
+			if len(delays) < 400 {
 				t.Fatalf("got %d frames of the source's %d", len(delays), len(arrivals[0]))
 			}
 			median := delays[len(delays)/2]

@@ -46,7 +46,8 @@ func ladderCheckMoving(t *testing.T, pages map[int]*gatewaytest.Page) {
 		for _, f := range page.Frames() {
 			// The clip has 120 frames.
 			if step := (f.Number - last + 120) % 120; f.At.After(from) && f.At.Before(until) && f.Number >= 0 && step > 0 {
-				if shown, steps = append(shown, gatewaytest.Shown{At: f.At, Layer: f.Width}), steps+1; step > 60 {
+				shown, steps = append(shown, gatewaytest.Shown{At: f.At, Layer: f.Width}), steps+1
+				if step > 60 {
 					back++
 				}
 			}

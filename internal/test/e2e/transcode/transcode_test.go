@@ -33,7 +33,8 @@ func newLadderLab(t *testing.T, program, size, rate string, flags ...string) lad
 	sender, frame := harness.LadderSender(t, size, rate, "10", "")
 	gatewaytest.PublishClips(t, l.WHIP(), gatewaytest.Way{}, sender)
 	testwait.Eventually(t, "the rates are known", func() bool { return sender.Sent() > 45 })
-	if l.Await("idle", ""); len(node.Transcoders()) > 0 {
+	l.Await("idle", "")
+	if len(node.Transcoders()) > 0 {
 		t.Error("got a transcoder for a room that is only recorded")
 	}
 	viewer, stop := gatewaytest.ViewPackets(t, node.URL, "demo", fixture.CodecNamed(t, "H264")), make(chan struct{})
@@ -71,7 +72,8 @@ func ladderFollowSource(t *testing.T, v *gatewaytest.PacketViewer, frame func(in
 				t.Errorf("the viewer's frame %d is not the source's", frames)
 				return frames, longest
 			}
-			if frames++; !last.IsZero() {
+			frames++
+			if !last.IsZero() {
 				longest = max(longest, time.Since(last))
 			}
 			last = time.Now()

@@ -47,7 +47,8 @@ func TestFailureLimit(t *testing.T) {
 					}
 				})
 			}
-			if clients.Wait(); limited.Load() == 0 {
+			clients.Wait()
+			if limited.Load() == 0 {
 				t.Fatal("none of 1000 failed requests was limited")
 			}
 			session, _ := n.Post(t, "/whip/demo", "publish-key", fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))

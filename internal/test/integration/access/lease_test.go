@@ -41,7 +41,8 @@ func TestMediaEndsWithTheToken(t *testing.T) {
 
 		next := first.Number + 1
 		for f := first; f.At.Before(claims.Expires.Add(2 * time.Second)); next++ {
-			if f = fixture.NextFrame(t, refreshed); f.Number != next {
+			f = fixture.NextFrame(t, refreshed)
+			if f.Number != next {
 				t.Fatalf("the refreshed viewer got frame %d, want %d", f.Number, next)
 			}
 		}

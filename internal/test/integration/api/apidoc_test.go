@@ -67,7 +67,8 @@ func renderReference(t *testing.T, doc *openapi3.T) string {
 			item, linked := doc.Paths.Value(path), false
 			for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
 				if op := item.GetOperation(method); op != nil && slices.Contains(op.Tags, tag.Name) {
-					if r.writeOperation(method, path, op, item.Parameters); !linked {
+					r.writeOperation(method, path, op, item.Parameters)
+					if !linked {
 						links, linked = append(links, linkTo("`"+path+"`", method+" "+path)), true
 					}
 				}

@@ -31,7 +31,8 @@ func pagedKeys(t *testing.T, nodes []fixture.Node, path string, limit int) (keys
 		for _, item := range page.Items {
 			keys = append(keys, item.Name+item.ID)
 		}
-		if cursor = page.Next; cursor == "" {
+		cursor = page.Next
+		if cursor == "" {
 			return keys
 		}
 	}

@@ -41,7 +41,8 @@ func startRehearsal(t *testing.T, n fixture.Node, token string) *rehearsal {
 func (r *rehearsal) end(t *testing.T, n fixture.Node, p fixture.HLSPlaylist, open func()) []string {
 	t.Helper()
 	files := []string{p.Init, p.Segments[len(p.Segments)-1]}
-	if fixture.HLSGet(t, n, "", files[0]); !strings.Contains(fixture.HLSGet(t, n, "", files[1]).Body, rehearsalMark) {
+	fixture.HLSGet(t, n, "", files[0])
+	if !strings.Contains(fixture.HLSGet(t, n, "", files[1]).Body, rehearsalMark) {
 		t.Fatal("the private stream has no marked frame")
 	}
 	r.noKeyframes.Store(true)

@@ -83,7 +83,8 @@ func TestHLSAcrossDrain(t *testing.T) {
 			if !slices.Contains(next.Parts, p.Hint) && !slices.Contains(next.Segments, p.Segments[len(p.Segments)-1]) {
 				t.Fatalf("got %+v after %+v, want it continued", next, p)
 			}
-			if p = next; owner.OwnerOf("demo") == "n1" {
+			p = next
+			if owner.OwnerOf("demo") == "n1" {
 				end = p.MSN + 2
 			}
 		}
@@ -105,7 +106,8 @@ func TestHLSEntersARegionOnce(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
 		nodes := fixture.HLSStartCluster(t, func(c *gateway.Config) {
-			if c.Region = "far"; c.Node == "n1" {
+			c.Region = "far"
+			if c.Node == "n1" {
 				c.Region = "home"
 			}
 		})

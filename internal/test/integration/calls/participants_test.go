@@ -44,7 +44,8 @@ func TestParticipants(t *testing.T) {
 		t.Errorf("got %.200s", got.Text)
 	}
 	sent := b.Call("", "POST", room+"/messages"+fixture.TabQuery("bob"), bobToken, `{"text":"answer","to":"`+ann.ID+`"}`)
-	if ann.WantMessage("answer"); strings.Contains(sent.Body, `"seq"`) {
+	ann.WantMessage("answer")
+	if strings.Contains(sent.Body, `"seq"`) {
 		t.Errorf("got %s, want no seq", sent.Body)
 	}
 	b.WantText(b.Call("", "GET", room+"/messages", bobToken, ""), `"items":[]`)

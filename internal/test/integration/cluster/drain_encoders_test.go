@@ -116,7 +116,8 @@ func TestHLSAndRecordingContinueWhileNodeWaitsForEncoder(t *testing.T) {
 		const watched = beyondEncoderGrace * time.Second / 30
 		for start, first := time.Now(), p.MSN; time.Since(start) < watched || p.MSN < first+2; {
 			text := fixture.HLSGet(t, next, "", p.Next()).Body
-			if p = fixture.HLSParse(p.Path, text); strings.Contains(text, "#EXT-X-ENDLIST") || hasStopped() {
+			p = fixture.HLSParse(p.Path, text)
+			if strings.Contains(text, "#EXT-X-ENDLIST") || hasStopped() {
 				t.Fatalf("got the playlist %s and a stopped node: %v, want both to continue", text, hasStopped())
 			}
 		}
@@ -124,7 +125,8 @@ func TestHLSAndRecordingContinueWhileNodeWaitsForEncoder(t *testing.T) {
 		testwait.Eventually(t, "the node has stopped", hasStopped)
 		list := recordings.Await("the recording is listed", fixture.HasMedia)
 		recordings.Do(http.StatusOK, "POST", "/v1/recordings/"+list[0].ID+"/stop", "")
-		if list = recordings.Await("the recording is ready", fixture.AllEnded); len(list) != 1 || len(list[0].Parts) != 1 || list[0].Parts[0].Duration < watched.Milliseconds() {
+		list = recordings.Await("the recording is ready", fixture.AllEnded)
+		if len(list) != 1 || len(list[0].Parts) != 1 || list[0].Parts[0].Duration < watched.Milliseconds() {
 			t.Errorf("got %+v, want one recording with one part of at least %v", list, watched)
 		}
 	})

@@ -27,7 +27,8 @@ func TestNodeVersion(t *testing.T) {
 			"n2?direct=1":   {"n2", info.Main.Version},
 		} {
 			var got item
-			if n.Get(t, "/v1/nodes/"+path, &got); got != want {
+			n.Get(t, "/v1/nodes/"+path, &got)
+			if got != want {
 				t.Errorf("%s: got %+v, want %+v", path, got, want)
 			}
 		}

@@ -35,7 +35,8 @@ func TestViewersAreServedInTheirRegion(t *testing.T) {
 		fixture.AwaitRegionRoom(t, nodes)
 		for _, n := range nodes[2:] {
 			v, last := gatewaytest.View(t, n.URL(), "room", vp8), -1
-			if fixture.FollowFrames(t, v, &last, 1); fixture.ServingNode(v.Session.Location()) != n.Name() {
+			fixture.FollowFrames(t, v, &last, 1)
+			if fixture.ServingNode(v.Session.Location()) != n.Name() {
 				t.Errorf("got %s, want a session on %s", v.Session.Location(), n.Name())
 			}
 		}
@@ -51,7 +52,8 @@ func TestViewersAreServedInTheirRegion(t *testing.T) {
 			return slices.Contains([]string{"{eu [{n3 us [n1]} {n4 us [n3]}]}", "{eu [{n3 us [n4]} {n4 us [n1]}]}"}, fmt.Sprint(placed))
 		})
 		var cluster struct{ Regions map[string][]string }
-		if nodes[3].Get(t, "/v1/cluster", &cluster); fmt.Sprint(cluster.Regions) != "map[eu:[n1 n2] us:[n3 n4]]" {
+		nodes[3].Get(t, "/v1/cluster", &cluster)
+		if fmt.Sprint(cluster.Regions) != "map[eu:[n1 n2] us:[n3 n4]]" {
 			t.Errorf("got the regions %v", cluster.Regions)
 		}
 
@@ -108,7 +110,8 @@ func TestOverflowPrefersTheRegion(t *testing.T) {
 		for i := range 3 {
 			n, load := fixture.StartWithFakeLoad(t, slog.New(slog.DiscardHandler), func(c *gateway.Config) {
 				c.Node, c.Cluster, c.DrainDeadline = fmt.Sprint("n", i+1), "127.0.0.1:0", 300*time.Millisecond
-				if c.BootstrapExpect = 1; i > 0 {
+				c.BootstrapExpect = 1
+				if i > 0 {
 					c.BootstrapExpect, c.Join = 0, []string{nodes[0].ClusterAddress()}
 				}
 			}, fixture.InRegions("eu", "us", "us"))
@@ -128,7 +131,8 @@ func TestOverflowPrefersTheRegion(t *testing.T) {
 		rounds, inARow := 0, 0
 		testwait.Eventually(t, "n3 serves nine offers in a row", func() bool {
 			rounds++
-			if inARow++; !atN3(nodes[1], "/whep/room", watch) || !atN3(nodes[0], "/whep/room?region=us", watch) || !atN3(nodes[1], fmt.Sprint("/whip/new", rounds), publish) {
+			inARow++
+			if !atN3(nodes[1], "/whep/room", watch) || !atN3(nodes[0], "/whep/room?region=us", watch) || !atN3(nodes[1], fmt.Sprint("/whip/new", rounds), publish) {
 				inARow = 0
 			}
 			return inARow == 3

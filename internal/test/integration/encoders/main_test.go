@@ -67,7 +67,8 @@ func frame(format *bridge.Format, n int) bridge.Frame {
 	f.Data = append(f.Data, 0x80, 0x80, byte(n>>14)|0x80, byte(n>>7)|0x80, byte(n)|0x80)
 	if format.Video {
 		binary.BigEndian.PutUint32(f.Data, uint32(len(f.Data)-4))
-		if f.Data[4] = 0x41; f.Key {
+		f.Data[4] = 0x41
+		if f.Key {
 			f.Data[4] = 0x65
 		}
 	}

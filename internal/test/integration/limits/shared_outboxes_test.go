@@ -35,7 +35,8 @@ func sharedWebhookOutbox(t *testing.T) {
 	cfg.Path, cfg.URLs, cfg.Log = filepath.Join(t.TempDir(), "webhooks.db"), []string{h.URL}, slog.New(slog.DiscardHandler)
 	cfg.MaxBytes, cfg.DeadBytes, cfg.MinWait, cfg.MaxWait = 64<<10, 16<<10, 10*time.Millisecond, 10*time.Millisecond
 	var err error
-	if cfg.Secrets, err = webhook.ParseSecrets(strings.NewReader(fixture.WebhookSecret)); err != nil {
+	cfg.Secrets, err = webhook.ParseSecrets(strings.NewReader(fixture.WebhookSecret))
+	if err != nil {
 		t.Fatal(err)
 	}
 	outbox, err := webhook.Open(cfg)

@@ -57,7 +57,8 @@ func TestTURNLinks(t *testing.T) {
 		if want := session.PublicID(strings.TrimPrefix(url, "/s/")); user != want {
 			t.Errorf("%s: the credentials are those of %q, want %q", path, user, want)
 		}
-		if uris, user = turnServers(t, n.Do(t, "OPTIONS", path, nil, "").Header); len(uris) != 2 || strings.Contains(user, ".") {
+		uris, user = turnServers(t, n.Do(t, "OPTIONS", path, nil, "").Header)
+		if len(uris) != 2 || strings.Contains(user, ".") {
 			t.Errorf("OPTIONS %s: got %q for %q, want two servers not tied to a session", path, uris, user)
 		}
 	}

@@ -57,7 +57,8 @@ func TestDamagedRecordingFileIsReported(t *testing.T) {
 			t.Error("the recording is not counted as troubled")
 		}
 		fixture.WriteFile(t, file, fixture.SeededMedia)
-		if a.Do(200, "GET", url, ""); a.Page("").Items[0].Error != "" {
+		a.Do(200, "GET", url, "")
+		if a.Page("").Items[0].Error != "" {
 			t.Error("the error remains after the file was restored")
 		}
 	}

@@ -79,7 +79,8 @@ func send(t *testing.T, n fixture.Node, method, path, body string, status int) f
 func await(t *testing.T, n fixture.Node, path, state, cause string) (r remote) {
 	t.Helper()
 	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); time.Sleep(100 * time.Millisecond) {
-		if r = fixture.Decode[remote](t, n.Do(t, "GET", path, nil, "")); r.State == state && r.Cause == cause {
+		r = fixture.Decode[remote](t, n.Do(t, "GET", path, nil, ""))
+		if r.State == state && r.Cause == cause {
 			return r
 		}
 	}
