@@ -19,7 +19,8 @@ const module = "github.com/sluicemedia/sluice"
 // groups lists the parts of a node from the top. A package may import its own group, the
 // groups below it, and the libraries. Every package may import internal/base.
 var groups = []string{
-	"internal/cli", "gateway", "internal/api", "internal/bridge", "internal/analytics", "internal/broadcast", "internal/calls", "internal/room", "internal/node",
+	"internal/cli", "gateway", "internal/api", "internal/bridge", "internal/analytics", "internal/broadcast", "internal/media",
+	"internal/calls", "internal/room", "internal/node",
 }
 
 // libraries lists the public packages that every group may import.
@@ -56,7 +57,7 @@ var mayImport = map[string][]string{
 	"internal/bridge/rtsp":            {"sfu/bitstream", "egress", "github.com/bluenviron", "github.com/pion"},
 	"internal/bridge/rtspout":         {"egress", "github.com/bluenviron/gortsplib", "github.com/pion"},
 	"internal/bridge/remote":          {"golang.org/x/crypto"},
-	"internal/broadcast/frameio":      {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},
+	"internal/media/frameio":          {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},
 	"internal/broadcast/hls":          {"golang.org/x/time"},
 	"internal/broadcast/hls/packager": {"github.com/bluenviron/mediacommon", "github.com/pion"},
 	"internal/broadcast/mix":          {"github.com/pion"},

@@ -10,8 +10,8 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"

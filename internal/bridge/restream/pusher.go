@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
 	"github.com/sluicemedia/sluice/internal/bridge/srt"
-	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )

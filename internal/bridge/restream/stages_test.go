@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/broadcast/playout"
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 

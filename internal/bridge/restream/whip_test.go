@@ -11,8 +11,8 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/dial"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
-	"github.com/sluicemedia/sluice/internal/broadcast/playout"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )

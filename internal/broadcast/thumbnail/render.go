@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 )
 
 // maxJPEG is far above the size of any thumbnail, in bytes.

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 )
 
 const (

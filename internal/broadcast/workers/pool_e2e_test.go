@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/frames"
 )

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 )
 
 // acceptTimeout allows for a worker's trial encode. A dead worker is noticed much sooner.

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
-	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
 )
 
 // A job that is closed after this much input without output has failed: its caller has
