@@ -102,7 +102,7 @@ var mayImport = map[string][]string{
 	"recording/store":             {"github.com/minio/minio-go"},
 	"recording/store/storetest":   {"github.com/minio/minio-go"},
 	"scripts/hlsjs":               {},
-	"scripts/testsum":             {},
+	"scripts/testsum":             {"github.com/prometheus/procfs"},
 	"session":                     {"session/internal/mux", "session/internal/negotiate", "session/internal/transport", "session/internal/whipclient", "egress", "github.com/pion", "golang.org/x/time"},
 	"session/internal/gathering":  {"github.com/pion"},
 	"session/internal/mux":        {"egress", "github.com/pion", "golang.org/x/sys"},

@@ -18,6 +18,7 @@ func writeModule(t *testing.T, test string) {
 		"go.mod":      "module example.org/m\n\ngo 1.26\n",
 		"m_test.go":   test,
 		"tag_test.go": "//go:build extra\n\n" + header + "func TestTagged(*testing.T) {}\n",
+		"two_test.go": "//go:build extra && second\n\n" + header + "func TestBoth(*testing.T) {}\n",
 		"sub/s.go":    "package sub\n",
 		"sub/doc.txt": "no tests here\n",
 	} {
@@ -108,6 +109,22 @@ func TestRun(t *testing.T) {
 			hidden:   "m/sub",
 		},
 		{
+			name:     "only the tests that need two tags",
+			test:     header,
+			operands: []string{"long: go test -vet=off -tags=extra,second -only-tag=extra,second ./..."},
+			last:     "1 passed, 0 failed",
+		},
+		{
+			name: "an inconclusive test is counted apart, unless it fails",
+			test: header + `func TestA(t *testing.T) { t.Attr("inconclusive", "a stall") }; func TestB(t *testing.T) { t.Attr("inconclusive", "a pause"); t.SkipNow() }
+				func TestC(t *testing.T) { t.Attr("inconclusive", "a stall"); t.Fail() }; func TestD(t *testing.T) { t.Attr("other", "x") }`,
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "1 passed, 1 failed",
+			failed:   1,
+			shown:    "== inconclusive\nTestA: a stall\nTestB: a pause\n2 inconclusive\n",
+			hidden:   "skipped",
+		},
+		{
 			name:     "no test needs the tag",
 			test:     header,
 			operands: []string{"smoke: go test -tags=other -only-tag=other ./..."},
@@ -176,7 +193,7 @@ func TestRun(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			failed, err := run(t.Context(), &out, tt.operands, fuzzPlan{tt.fuzz, overrides}, regexp.MustCompile("^TestFigures"), "")
+			failed, err := run(t.Context(), &out, tt.operands, options{fuzz: fuzzPlan{tt.fuzz, overrides}, figures: regexp.MustCompile("^TestFigures")})
 			if err != nil {
 				t.Fatal(err)
 			}

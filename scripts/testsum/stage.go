@@ -27,6 +27,7 @@ func parseStage(operand string) (stage, error) {
 // runStage runs a stage. A failing command or test is counted, not returned.
 func (s *totals) runStage(ctx context.Context, st stage) error {
 	fmt.Fprintf(s.w, "== %s: %s\n", st.name, strings.Join(st.command, " "))
+	s.stage = st.name
 	defer s.endStage(st.name, time.Now(), s.failed)
 	if len(st.command) >= 2 && st.command[0] == "go" && st.command[1] == "test" {
 		args, err := expandOnlyTag(ctx, st.command[2:])

@@ -14,15 +14,15 @@ import (
 var testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
 
 // expandOnlyTag replaces -only-tag=TAG and the package patterns in the arguments
-// of go test by the tests, and their packages, whose files need that build tag.
+// of go test by the tests, and their packages, whose files need that build tag, or each
+// tag of a comma-separated list.
 // Without it, go test would repeat all untagged tests in every stage.
 func expandOnlyTag(ctx context.Context, args []string) ([]string, error) {
-	var only string
-	var tags, flags, patterns []string
+	var only, tags, flags, patterns []string
 	for _, arg := range args {
 		switch name, value, _ := strings.Cut(arg, "="); {
 		case name == "-only-tag":
-			only = value
+			only = strings.Split(value, ",")
 		case name == "-tags":
 			tags, flags = strings.Split(value, ","), append(flags, arg)
 		case strings.HasPrefix(name, "-"):
@@ -31,22 +31,25 @@ func expandOnlyTag(ctx context.Context, args []string) ([]string, error) {
 			patterns = append(patterns, arg)
 		}
 	}
-	if only == "" {
+	if only == nil {
 		return args, nil
+	}
+	if slices.Contains(flags, "-race") {
+		tags = append(tags, "race")
 	}
 	with, err := testFiles(ctx, tags, patterns)
 	if err != nil {
 		return nil, err
 	}
-	without, err := testFiles(ctx, slices.DeleteFunc(tags, func(tag string) bool { return tag == only }), patterns)
-	if err != nil {
-		return nil, err
+	for _, needed := range only {
+		without, err := testFiles(ctx, slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return tag == needed }), patterns)
+		if err != nil {
+			return nil, err
+		}
+		maps.DeleteFunc(with, func(file, _ string) bool { return without[file] != "" })
 	}
 	tests, packages := map[string]bool{}, map[string]bool{}
 	for file, pkg := range with {
-		if without[file] != "" {
-			continue
-		}
 		source, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
@@ -56,7 +59,7 @@ func expandOnlyTag(ctx context.Context, args []string) ([]string, error) {
 		}
 	}
 	if len(tests) == 0 {
-		return nil, fmt.Errorf("no test needs the build tag %s", only)
+		return nil, fmt.Errorf("no test needs the build tag %s", strings.Join(only, " and "))
 	}
 	// First, so that an explicit -run overrides it.
 	run := "-run=^(" + strings.Join(slices.Sorted(maps.Keys(tests)), "|") + ")$"
