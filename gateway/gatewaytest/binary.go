@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -97,12 +98,20 @@ func StartBinary(t testing.TB, o BinaryOptions) *Binary {
 	return b
 }
 
+// built holds the paths that Build has brought up to date, which takes a second even if
+// nothing has changed.
+var built sync.Map
+
 // Build builds the program from this tree, unless it is up to date, and returns its
 // path.
 func Build(t testing.TB) string {
 	t.Helper()
 	// Not in Tools, which several checkouts may share.
 	dir := filepath.Join(Root(t), ".tools", "e2e")
+	path := filepath.Join(dir, "sluice")
+	if _, ok := built.Load(path); ok {
+		return path
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -115,12 +124,12 @@ func Build(t testing.TB) string {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(dir, "sluice")
 	cmd := exec.Command("go", "build", "-o", path, ".")
 	cmd.Dir = Root(t)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
+	built.Store(path, true)
 	return path
 }
 

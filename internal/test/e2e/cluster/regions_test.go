@@ -265,7 +265,7 @@ func TestE2ERegionsWithTheFirstRelease(t *testing.T) {
 	regions := map[string]string{"n2": "eu", "n3": "us", "n4": "us"}
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Nodes: 1, Program: buildRelease(t, firstRelease), Flags: []string{"--relay", "always", "--relay-fanout", "1"}, NodeFlags: regionFlags(regions),
+		Nodes: 1, Program: harness.BuildRelease(t, harness.FirstRelease), Flags: []string{"--relay", "always", "--relay-fanout", "1"}, NodeFlags: regionFlags(regions),
 	})
 	for range regions {
 		n := c.Add()

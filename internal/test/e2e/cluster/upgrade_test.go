@@ -4,8 +4,6 @@ package cluster_test
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -17,32 +15,10 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const firstRelease, secondRelease, thirdRelease = "77cc350", "15cfd28b", "5ba011f2"
-
-// buildRelease builds the program at a commit of this repository and returns its path.
-func buildRelease(t *testing.T, commit string) string {
-	t.Helper()
-	dir := t.TempDir()
-	archive := filepath.Join(dir, "source.tar")
-	for _, args := range [][]string{
-		{"git", "-C", gatewaytest.Root(t), "archive", "-o", archive, commit},
-		{"tar", "-xf", archive},
-		{"cp", "-R", filepath.Join(gatewaytest.Root(t), "web", "third_party"), "web"}, // hls.js
-		{"go", "build", "-buildvcs=false", "-o", "sluice", "."},
-	} {
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v\n%s", args, err, out)
-		}
-	}
-	return filepath.Join(dir, "sluice")
-}
-
 // TestE2EClusterUpgrade replaces the nodes of each release one at a time, while
 // rooms are published, played and recorded.
 func TestE2EClusterUpgrade(t *testing.T) {
-	for _, release := range []string{firstRelease, secondRelease, thirdRelease} {
+	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.LastRelease} {
 		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
 	}
 }
@@ -51,7 +27,7 @@ func testUpgrade(t *testing.T, release string) {
 	t.Helper()
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Program: buildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, []string{"--drain-deadline", "30s"}),
+		Program: harness.BuildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, []string{"--drain-deadline", "30s"}),
 	})
 	audiences, clients := startLiveRooms(t, c, 3, 9)
 	camera := &recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Large)}
@@ -59,7 +35,7 @@ func testUpgrade(t *testing.T, release string) {
 	gatewaytest.PublishClips(t, harness.RecordRoom(t, c.Balancer.URL, "demo"), gatewaytest.Way{HTTP: c.HTTP()}, camera, microphone)
 	harness.AwaitRecording(t, c.Balancer.URL, "demo", recording.Recording)
 	checkHLS := func() {}
-	if release != firstRelease {
+	if release != harness.FirstRelease {
 		checkHLS = watchHLS(t, c)
 	}
 	harness.Pause(t, 2*harness.SettleTime)

@@ -1,0 +1,58 @@
+//go:build e2e && linux
+
+package harness
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+)
+
+// The commits of the releases. A control runs the last one.
+const (
+	FirstRelease  = "77cc350"
+	SecondRelease = "15cfd28b"
+	LastRelease   = "5ba011f2"
+)
+
+// BuildRelease returns the path of the program at a commit of this repository. It builds
+// the program once, and keeps it with the tools.
+func BuildRelease(t *testing.T, commit string) string {
+	t.Helper()
+	kept := filepath.Join(testenv.ToolDir(t), "releases", commit)
+	program := filepath.Join(kept, "sluice")
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	if err := os.MkdirAll(kept, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	// Another package's test may be building the same commit.
+	unfinished, err := os.MkdirTemp(kept, "unfinished")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(unfinished) //nolint:errcheck // a leftover does no harm
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "source.tar")
+	for _, args := range [][]string{
+		{"git", "-C", gatewaytest.Root(t), "archive", "-o", archive, commit},
+		{"tar", "-xf", archive},
+		{"cp", "-R", filepath.Join(gatewaytest.Root(t), "web", "third_party"), "web"}, // hls.js
+		{"go", "build", "-buildvcs=false", "-o", filepath.Join(unfinished, "sluice"), "."},
+	} {
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%q: %v\n%s", args, err, out)
+		}
+	}
+	if err := os.Rename(filepath.Join(unfinished, "sluice"), program); err != nil {
+		t.Fatal(err)
+	}
+	return program
+}
