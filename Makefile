@@ -19,7 +19,7 @@ DEST = $(DESTDIR)$(PREFIX)
 PKG ?= ./...
 # Operating systems that are not tested here, but for which all code must compile.
 FOREIGN ?= darwin windows
-ALL_TAGS := e2e,long,bench,chart,coturn,shots
+ALL_TAGS := e2e,long,control,soak,bench,chart,coturn,shots
 # Packages with files that ALL_TAGS excludes.
 NEGATED = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir='.?*' '^//go:build.*!(e2e|long)' .)))
 # make fuzz gives ten minutes each to the parsers of network input and to RTP rewriting.
@@ -49,21 +49,30 @@ stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
 PLAIN_STAGE = $(if $(SKIPPED),test-skipped,test-plain)
 stage.test-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=15m $(PKG)
-# Their longest simulations, and the greedy callers, are not built with the race detector.
-stage.long-plain = $(GOTEST) -tags=long -p=1 -timeout=30m -skip=^TestSimulation$$ ./egress/adapt ./internal/test/simulation ./internal/test/greedy
-# Real-time limits need spare CPU, but these tests mostly wait: two packages run at a time.
-stage.long-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
-stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=120m $(PKG)
-# The e2e tag replaces the synthetic media in this package's tests by real codecs.
-stage.long-recording = $(GOTEST) -tags=e2e,long -timeout=30m ./recording
+# The longest simulations, and the greedy callers, are not built with the race detector.
+LONG_PLAIN_PKG := ./egress/adapt ./internal/test/simulation ./internal/test/greedy
+stage.long-plain = $(GOTEST) -tags=long -only-tag=long -p=2 -timeout=30m $(LONG_PLAIN_PKG)
+stage.long-race = $(GOTEST) -tags=long -only-tag=long $(RACE) -cpu=1 -p=3 -parallel=4 -timeout=30m $(PKG)
+# These tests wait for events, so two packages run at a time. Those with a control run alone.
+stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e,long -p=2 -timeout=30m $(PKG)
+stage.long-control = $(GOTEST) -tags=e2e,long,control -only-tag=control -p=1 -timeout=30m $(PKG)
 stage.chart = $(GOTEST) -tags=e2e,chart -only-tag=chart ./deploy
-stage.bench-cost = $(GOTEST) -tags=e2e,long,bench -only-tag=bench -p=1 -timeout=20m ./...
-LONG_STAGES := long-e2e long-recording long-plain long-race
+stage.suite = $(GOTEST) -tags=e2e,long,control -only-tag=e2e -p=1 -timeout=60m $(PKG)
+# The release stages repeat the tests of make test at their full sizes.
+stage.release-plain = $(GOTEST) -tags=long -p=1 -timeout=30m -skip=^TestSimulation$$ $(LONG_PLAIN_PKG)
+stage.release-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
+stage.release-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=60m $(PKG)
+# The e2e tag replaces the synthetic media in this package's tests by real codecs.
+stage.release-recording = $(GOTEST) -tags=e2e -timeout=30m ./recording
+stage.soak = $(GOTEST) -tags=e2e,long,control,soak -only-tag=soak -p=1 -timeout=120m $(PKG)
+stage.bench-cost = $(GOTEST) -tags=e2e,long,control,bench -only-tag=bench -p=1 -timeout=20m $(PKG)
+LONG_STAGES := long-e2e long-control long-plain long-race
+RELEASE_STAGES := release-smoke release-recording release-plain release-race soak
 
-TESTSUM := .tools/testsum -figures=^TestE2E
+TESTSUM := .tools/testsum '-figures=^TestE2E|Figures$$' $(if $(RECORD),-record=$(RECORD))
 stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
 
-.PHONY: build hlsjs install dist test test-long test-race test-plain test-smoke $(LONG_STAGES) chart bench-cost test-unit e2e testsum deps \
+.PHONY: build hlsjs install dist test test-long test-release test-race test-plain test-smoke $(LONG_STAGES) $(RELEASE_STAGES) suite chart bench-cost test-unit e2e testsum deps \
 	vet foreign lint fuzz fuzz-short cluster bench bench-turn paired cover
 
 build: ## build the binary, with hls.js if npm can fetch it or HLSJS_TARBALL names it
@@ -90,19 +99,23 @@ dist: ## archives, packages, an OCI image and checksums in dist/ (PLATFORMS, VER
 test: deps testsum ## static checks and deterministic tests; the last line has the totals
 	@$(TESTSUM) $(call stages,vet lint test-race $(PLAIN_STAGE) test-smoke)
 
-test-long: deps deps-chart deps-dist deps-firefox deps-shells testsum ## real-time limits, soaks and fuzzing; needs an idle machine
-	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign chart $(LONG_STAGES))
+test-long: deps deps-chart deps-dist deps-firefox deps-shells testsum ## end-to-end suites, packages and chart; RECORD=file keeps each test's times
+	@$(TESTSUM) $(call stages,chart $(LONG_STAGES))
 
-test-race test-plain test-smoke $(LONG_STAGES) chart bench-cost: deps testsum ## one stage (PKG, RUN, TESTFLAGS)
+test-release: deps deps-shells testsum ## soaks, fuzzing, other systems, and the tests of make test at their full sizes
+	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign $(RELEASE_STAGES))
+
+test-race test-plain test-smoke $(LONG_STAGES) $(RELEASE_STAGES) suite chart bench-cost: deps testsum ## one stage (PKG, RUN, TESTFLAGS)
 	@$(TESTSUM) $(call stages,$@)
 
-test-long $(LONG_STAGES) bench-cost: export SLUICE_LONG := 1
+test-long test-release $(LONG_STAGES) $(RELEASE_STAGES) suite bench-cost: export SLUICE_LONG := 1
 chart: deps-chart
-long-e2e: deps-dist deps-firefox
-long-race: deps-shells
+long-e2e suite: deps-dist deps-firefox
+long-control bench-cost: deps-firefox
+long-race release-race: deps-shells
 
-e2e: ## one folder of internal/test/e2e (SUITE), or else all end-to-end tests; needs an idle machine
-	$(MAKE) long-e2e $(if $(SUITE),PKG=./internal/test/e2e/$(SUITE))
+e2e: ## one folder of internal/test/e2e (SUITE), or else all end-to-end tests
+	$(MAKE) suite $(if $(SUITE),PKG=./internal/test/e2e/$(SUITE))
 
 test-unit: testsum ## untagged tests without the race detector, cached
 	@$(TESTSUM) -- 'test-unit: go test $(PKG)'
