@@ -110,7 +110,7 @@ func TestRun(t *testing.T) {
 		},
 		{
 			name:     "only the tests that need two tags",
-			test:     header,
+			test:     header + `func TestUntagged(t *testing.T) { t.Fail() }`,
 			operands: []string{"long: go test -vet=off -tags=extra,second -only-tag=extra,second ./..."},
 			last:     "1 passed, 0 failed",
 		},
