@@ -183,6 +183,7 @@ func (b *Budget) evict(h *hold) func() {
 		b.forget(h.conn)
 		return h.conn.close
 	}
+	b.chargeIdle(h.conn)
 	return h.request.evict
 }
 

@@ -124,6 +124,22 @@ func TestTheLargestUserGivesWay(t *testing.T) {
 	}
 }
 
+// A request whose client stalls in its body outlasts its eviction, and so does its connection.
+func TestConnectionsOfEvictedRequestsGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(300*requestSize, nil)
+		earlier := connect(t, b, 1).park("show")
+		for range 500 {
+			defer connect(t, b, 2).hold("other").release()
+		}
+		conn := connect(t, b, 3)
+		later := conn.park("show")
+		if earlier.isEvicted() || later.isEvicted() || conn.isClosed() {
+			t.Errorf("got evicted requests %t and %t, and a closed connection %t; want none", earlier.isEvicted(), later.isEvicted(), conn.isClosed())
+		}
+	})
+}
+
 // TestWithinOneAccount has a viewer share both the address and the room with a flood.
 func TestWithinOneAccount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -59,6 +59,14 @@ func (b *Budget) ConnState(nc net.Conn, state http.ConnState) {
 	}
 }
 
+// chargeIdle charges a connection, which may be nil, to its own address if none of its requests
+// is charged. Otherwise other callers would give way for its bytes. b.mu is held.
+func (b *Budget) chargeIdle(c *conn) {
+	if c != nil && !c.forgotten && len(c.charged) == 0 && c.idle.element == nil {
+		b.charge(&c.idle)
+	}
+}
+
 // forget stops counting a connection. b.mu is held.
 func (b *Budget) forget(c *conn) {
 	if !c.forgotten {

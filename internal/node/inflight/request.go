@@ -139,13 +139,10 @@ func (b *Budget) release(h *hold) {
 			c.failures = 0
 		}
 		c.requests--
-		switch {
-		case c.requests > 0 || c.forgotten:
-		case c.hijacked:
+		if c.hijacked && c.requests == 0 {
 			b.forget(c)
-		default:
-			b.charge(&c.idle)
 		}
+		b.chargeIdle(c)
 	}
 }
 
