@@ -21,8 +21,12 @@ type builder struct {
 // program returns the path of a side's server. The generator is a subcommand of sluice.
 // With smallBuffers, the server's media socket has the buffers of a host without tuning.
 func (b builder) program(ctx context.Context, s side, smallBuffers bool) (path string, err error) {
-	if s == fewerRooms {
+	switch s {
+	case fewerRooms:
 		s = sluice
+	case baseAgain:
+		s = base
+	default:
 	}
 	path = b.path(s, smallBuffers)
 	if _, err := os.Stat(path); err == nil {

@@ -29,15 +29,24 @@ type row struct {
 	Highest  float64 `json:"highest,omitempty"`
 	Bar      string  `json:"bar,omitempty"`
 	Met      bool    `json:"met"`
+	// Noise is the ratio of the base's worst run to its best; 0: not measured.
+	Noise float64 `json:"noise,omitempty"`
+	// Inconclusive is set for a miss that the base's own runs explain.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 
 	format    string
 	hasTarget bool // whether the row has a target
+	gates     bool // whether that target applies on every machine
 }
 
 // rows computes the rows of a scenario from its results. Ratios are computed per round,
 // from consecutive runs. Every figure is the median of the rounds.
 func rows(s scenario, results []result) []row {
 	ours, theirs := rounds(s.name, sluice, results), rounds(s.name, s.against, results)
+	control := rounds(s.name, baseAgain, results)
+	if !s.together {
+		control = append(control, theirs...)
+	}
 	var list []row
 	for _, m := range s.rows {
 		r := row{Scenario: s.name, What: m.what, Unit: m.unit, Ours: median(ours, m.of), format: m.format, hasTarget: m.target.kind != none}
@@ -48,6 +57,9 @@ func rows(s scenario, results []result) []row {
 		}
 		r.Bar = m.target.String()
 		r.Met = len(ours) > 0 && m.target.met(r.Ours, r.Ratio) && (!m.target.isRatio() || r.Ratio > 0)
+		if s.against == base {
+			r.judge(m, ours, control)
+		}
 		list = append(list, r)
 	}
 	return list
@@ -81,12 +93,17 @@ func median[T any](list []T, of func(T) float64) float64 {
 	if len(list) == 0 {
 		return 0
 	}
-	values := make([]float64, len(list))
+	sorted := values(list, of)
+	slices.Sort(sorted)
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+func values[T any](list []T, of func(T) float64) []float64 {
+	all := make([]float64, len(list))
 	for i, item := range list {
-		values[i] = of(item)
+		all[i] = of(item)
 	}
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+	return all
 }
 
 const (

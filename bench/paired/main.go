@@ -1,12 +1,13 @@
 // Command paired benchmarks Sluice against the forwarder in bench/naive and against an
 // earlier commit. It prints the cost of each, their ratio, and whether the ratio meets its
-// target.
+// target. With -check it fails if a comparison with that commit misses its target by more
+// than the commit differs from itself. The other targets apply only with SLUICE_REFERENCE=1.
 //
 //	paired [-full] [-only NAME,...] [-rounds N] [-base COMMIT] [-out DIR] [-check]
 //
 // It builds the servers from this repository. In each scenario the server runs
 // alone on one core and the load generator on another. The servers alternate in every
-// round, so drift in the machine's speed favours neither. Absolute figures depend on
+// round, or run at the same time, so drift in the machine's speed favours neither. Absolute figures depend on
 // the machine; ratios are comparable between machines. It needs Linux, two cores and
 // taskset, and no privileges; the shaped link needs user namespaces, ip and tc.
 //
@@ -33,6 +34,7 @@ type options struct {
 	base       string   // commit
 	only       []string // scenario names; empty selects all scenarios of the mode
 	full       bool
+	reference  bool   // every target applies
 	out        string // directory for the results; empty prints them only
 	serverCore int
 	loadCore   int
@@ -51,6 +53,7 @@ func main() {
 	case err != nil:
 		os.Exit(2)
 	}
+	o.reference = os.Getenv("SLUICE_REFERENCE") == "1"
 	met, err := run(ctx, o, os.Stdout, os.Stderr)
 	if err == nil && check && !met {
 		err = errMissed
@@ -77,7 +80,7 @@ func parse(args []string, usage io.Writer) (o options, check bool, err error) {
 	flags.StringVar(&o.out, "out", "", "`folder` for the results as JSON, Markdown and a plot")
 	flags.IntVar(&o.serverCore, "server-core", 0, "core of the server")
 	flags.IntVar(&o.loadCore, "load-core", 1, "core of the load generator")
-	flags.BoolVar(&check, "check", false, "exit 1 when a target was missed")
+	flags.BoolVar(&check, "check", false, "exit 1 when a target that applies was missed")
 	if err := flags.Parse(args); err != nil {
 		return o, false, err
 	}

@@ -30,6 +30,7 @@ const (
 	sluice     side = "sluice" // this source tree
 	naive      side = "naive"
 	base       side = "base"        // Sluice at an earlier commit
+	baseAgain  side = "base again"  // further runs of the base, which show the noise
 	fewerRooms side = "fewer rooms" // this source tree, with a tenth of the rooms
 )
 

@@ -50,7 +50,7 @@ func fakePrograms(t *testing.T) (b *benchmark, log string) {
 		t.Fatal(err)
 	}
 	built := builder{dir: t.TempDir()}
-	for which, text := range map[side]string{naive: naiveScript, sluice: sluiceScript} {
+	for which, text := range map[side]string{naive: naiveScript, sluice: sluiceScript, base: sluiceScript} {
 		if err := os.Rename(script(t, string(which), text), built.path(which, false)); err != nil {
 			t.Fatal(err)
 		}
@@ -175,6 +175,30 @@ func TestRunRounds(t *testing.T) {
 	}
 	if want := []string{"naive", "generator", "sluice", "generator", "naive", "generator", "sluice", "generator"}; !slices.Equal(started, want) {
 		t.Errorf("started %v, want %v", started, want)
+	}
+}
+
+func TestBaseAlsoRunsAgainstItself(t *testing.T) {
+	b, _ := fakePrograms(t)
+	s := scenario{against: base, load: load{viewers: []int{1}}}
+	for _, tt := range []struct {
+		run  func(context.Context, scenario) ([]result, error)
+		want []side
+	}{
+		{b.runRounds, []side{base, sluice, base, sluice, baseAgain}},
+		{b.runTogether, []side{base, sluice, base, sluice, baseAgain, baseAgain}},
+	} {
+		results, err := tt.run(t.Context(), s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []side
+		for _, r := range results {
+			got = append(got, r.Side)
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("got %v, want %v", got, tt.want)
+		}
 	}
 }
 

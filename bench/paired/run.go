@@ -37,8 +37,8 @@ type report struct {
 	Results []result     `json:"results"`
 }
 
-// run runs the selected scenarios and prints the results. It reports whether every
-// target was met.
+// run runs the selected scenarios and prints the results. It reports whether no
+// row fails.
 func run(ctx context.Context, o options, out, progress io.Writer) (met bool, err error) {
 	if err := checkRequirements(o); err != nil {
 		return false, err
@@ -67,7 +67,7 @@ func run(ctx context.Context, o options, out, progress io.Writer) (met bool, err
 	}
 	// Report the results so far even if a scenario failed.
 	err = b.all(ctx, selected, r, out)
-	return r.met(), errors.Join(err, r.finish(o.out, out))
+	return r.met(o.reference), errors.Join(err, r.finish(o.out, out))
 }
 
 // checkRequirements returns an error if this machine cannot run the benchmark.
@@ -90,7 +90,11 @@ func (b *benchmark) all(ctx context.Context, selected selection, r *report, out 
 	var errs []error
 	for _, s := range selected.scenarios {
 		errs = append(errs, b.step(ctx, r, out, s.name, func() ([]row, error) {
-			results, err := b.runRounds(ctx, s)
+			runScenario := b.runRounds
+			if s.together {
+				runScenario = b.runTogether
+			}
+			results, err := runScenario(ctx, s)
 			r.Results = append(r.Results, results...)
 			return rows(s, results), err
 		}))
@@ -121,7 +125,8 @@ func (b *benchmark) step(ctx context.Context, r *report, out io.Writer, name str
 	return writeTable(out, title(name), list)
 }
 
-// runRounds runs every round of a scenario, alternating between the servers.
+// runRounds runs every round of a scenario, alternating between the servers. A comparison
+// with the base also ends with the base, so that its runs span those of this tree.
 func (b *benchmark) runRounds(ctx context.Context, s scenario) (results []result, err error) {
 	sides := []side{sluice}
 	if s.against != "" {
@@ -151,7 +156,14 @@ func (b *benchmark) runRounds(ctx context.Context, s scenario) (results []result
 			results = append(results, list...)
 		}
 	}
-	return results, nil
+	if s.against != base {
+		return results, nil
+	}
+	list, err := b.measure(ctx, s.name, baseAgain, 1, s.load, window)
+	if err != nil {
+		return results, fmt.Errorf("paired: %s, %s: %w", s.name, baseAgain, err)
+	}
+	return append(results, list...), nil
 }
 
 // measure starts a fresh server and measures it under one load.
@@ -197,13 +209,13 @@ func (b *benchmark) serve(ctx context.Context, which side, link string, use func
 // logResult writes a progress line for r.
 func (b *benchmark) logResult(r result) {
 	f := r.Figures
-	fmt.Fprintf(b.progress, "%-9s %-6s round %d: %4d viewers, %.2f µs/packet, p99 %.2f ms, loss %.3f %%, joined in %.2f s, generator %.2f, others %.2f\n",
+	fmt.Fprintf(b.progress, "%-14s %-11s round %d: %4d viewers, %.2f µs/packet, p99 %.2f ms, loss %.3f %%, joined in %.2f s, generator %.2f, others %.2f\n",
 		r.Scenario, r.Side, r.Round, f.Connected, f.MicrosPerPacket, f.LatencyP99, f.LossPercent, f.JoinSeconds, f.GeneratorCores, f.OtherLoad)
 }
 
-func (r *report) met() bool {
+func (r *report) met(reference bool) bool {
 	for _, line := range r.Rows {
-		if line.hasTarget && !line.Met {
+		if line.fails(reference) {
 			return false
 		}
 	}

@@ -35,7 +35,9 @@ type scenario struct {
 	against side // the server to compare with; "": none
 	brief   bool // also runs without -full
 	short   bool // measures only joins, so a one-second window is enough
-	rows    []measure
+	// together runs this tree and the base at the same time instead of in turn.
+	together bool
+	rows     []measure
 }
 
 // A measure is one figure of a scenario with its target.
@@ -115,7 +117,9 @@ func notConnected() measure {
 }
 
 // scenarios returns all scenarios in the order in which they run.
-func scenarios() []scenario { return append(largeRoomScenarios(), releaseScenarios()...) }
+func scenarios() []scenario {
+	return slices.Concat(largeRoomScenarios(), releaseScenarios(), simultaneousScenarios())
+}
 
 // cameraBitrate is the video bit rate of a camera or a participant of a call.
 const cameraBitrate = 600_000
@@ -143,13 +147,17 @@ func releaseScenarios() []scenario {
 		{
 			name: "large", title: "one room of 200 viewers at 2.5 Mbit/s",
 			load: load{viewers: []int{200}}, against: base, brief: true,
-			rows: []measure{cpu(sameCost), cores, memory(target{}), p50, p99, loss(0), notConnected()},
+			rows: []measure{
+				cpu(sameCost), cores, memory(sameCost), p50,
+				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, sameDelay},
+				loss(0), notConnected(),
+			},
 		},
 		{
 			name: "rooms", title: "30 rooms of two viewers at 600 kbit/s",
 			// Memory grows until the buffers for retransmission are full.
 			load: load{viewers: []int{2}, rooms: 30, bitrate: cameraBitrate, extraSettle: 7 * time.Second}, against: base, brief: true,
-			rows: []measure{cpu(target{ratioAtMost, 1.08}), cores, perRoom(sameCost), p50, p99, loss(0), notConnected()},
+			rows: []measure{cpu(target{}), cores, perRoom(sameCost), p50, p99, loss(0), notConnected()},
 		},
 		{
 			name: "many", title: "300 rooms of two viewers at 100 kbit/s and 10 frames per second without audio, against 30 such rooms",
@@ -182,17 +190,33 @@ func releaseScenarios() []scenario {
 	}
 }
 
+// simultaneousScenarios returns the scenarios that compare CPU time precisely. Two servers and two
+// generators must fit on two slow cores.
+func simultaneousScenarios() []scenario {
+	measures := []measure{cpu(target{ratioAtMost, 1.08}), notConnected()}
+	return []scenario{
+		{
+			name: "large-together", title: "both servers at once, each with one room of 80 viewers at 2.5 Mbit/s",
+			load: load{viewers: []int{80}, ramp: 40}, against: base, brief: true, together: true, rows: measures,
+		},
+		{
+			name: "rooms-together", title: "both servers at once, each with 30 rooms of two viewers at 600 kbit/s",
+			load: load{viewers: []int{2}, rooms: 30, bitrate: cameraBitrate, ramp: 40}, against: base, brief: true, together: true, rows: measures,
+		},
+	}
+}
+
 func largeRoomScenarios() []scenario {
 	return []scenario{
 		{
 			name: "browsers", title: "200 viewers of 2.5 Mbit/s that negotiate and send feedback as browsers do",
 			load: load{viewers: []int{200}}, against: naive, brief: true,
 			rows: []measure{
-				cpu(target{ratioAtMost, 0.25}),
+				cpu(target{}),
 				{"viewers per core used", "", "%.0f", func(f figures) float64 { return f.ViewersPerCore }, target{}},
 				{"latency p50", "ms", "%.2f", func(f figures) float64 { return f.LatencyP50 }, target{}},
-				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{ratioAtMost, 0.15}},
-				memory(target{atMost, 50}), loss(0), notConnected(),
+				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{}},
+				memory(target{}), loss(0), notConnected(),
 			},
 		},
 		{

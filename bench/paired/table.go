@@ -8,7 +8,7 @@ import (
 
 // writeTable writes rows as Markdown whose columns also line up on a terminal.
 func writeTable(w io.Writer, title string, rows []row) error {
-	heading := []string{"metric", "Sluice", "", "ratio", "lowest–highest", "target", ""}
+	heading := []string{"metric", "Sluice", "", "ratio", "lowest–highest", "noise", "target", ""}
 	cells := [][]string{heading}
 	for _, r := range rows {
 		heading[2] = string(r.Against)
@@ -43,7 +43,7 @@ func writeLine(b *strings.Builder, line []string, widths []int, fill byte) {
 
 func (r row) cells() []string {
 	number := func(v float64) string { return strings.TrimSpace(fmt.Sprintf(r.format, v) + " " + r.Unit) }
-	cells := []string{r.What, number(r.Ours), "", "", "", r.Bar, ""}
+	cells := []string{r.What, number(r.Ours), "", "", "", "", r.Bar, r.verdict()}
 	if r.Theirs != 0 {
 		cells[2] = number(r.Theirs)
 	}
@@ -51,12 +51,8 @@ func (r row) cells() []string {
 		cells[3] = fmt.Sprintf("%.3fx", r.Ratio)
 		cells[4] = fmt.Sprintf("%.3f–%.3f", r.Lowest, r.Highest)
 	}
-	switch {
-	case !r.hasTarget:
-	case r.Met:
-		cells[6] = "met"
-	default:
-		cells[6] = "MISSED"
+	if r.Noise != 0 {
+		cells[5] = fmt.Sprintf("%.3fx", r.Noise)
 	}
 	return cells
 }

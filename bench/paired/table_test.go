@@ -10,19 +10,19 @@ import (
 )
 
 var sample = []row{
-	{Scenario: "browsers", What: "CPU per packet", Unit: "µs", Ours: 1.234, Against: naive, Theirs: 7, Ratio: 0.18, Lowest: 0.17, Highest: 0.19, Bar: "≤ 0.25x", Met: true, format: "%.2f", hasTarget: true},
-	{Scenario: "browsers", What: "loss", Unit: "%", Ours: 0.5, Against: naive, Bar: "≤ 0", format: "%.3f", hasTarget: true},
+	{Scenario: "browsers", What: "CPU per packet", Unit: "µs", Ours: 1.234, Against: naive, Theirs: 7, Ratio: 0.18, Lowest: 0.17, Highest: 0.19, Noise: 1.04, Bar: "≤ 0.25x", Met: true, format: "%.2f", hasTarget: true},
+	{Scenario: "browsers", What: "loss", Unit: "%", Ours: 0.5, Against: naive, Bar: "≤ 0", format: "%.3f", hasTarget: true, gates: true},
 	{Scenario: "browsers", What: "latency p50", Unit: "ms", Ours: 2, Against: naive, Theirs: 20, Ratio: 0.1, Lowest: 0.1, Highest: 0.1, format: "%.2f", Met: true},
 }
 
 const sampleTable = `
 title
 
-| metric         | Sluice  | naive    | ratio  | lowest–highest | target  |        |
-|----------------|---------|----------|--------|----------------|---------|--------|
-| CPU per packet | 1.23 µs | 7.00 µs  | 0.180x | 0.170–0.190    | ≤ 0.25x | met    |
-| loss           | 0.500 % |          |        |                | ≤ 0     | MISSED |
-| latency p50    | 2.00 ms | 20.00 ms | 0.100x | 0.100–0.100    |         |        |
+| metric         | Sluice  | naive    | ratio  | lowest–highest | noise  | target  |        |
+|----------------|---------|----------|--------|----------------|--------|---------|--------|
+| CPU per packet | 1.23 µs | 7.00 µs  | 0.180x | 0.170–0.190    | 1.040x | ≤ 0.25x | met    |
+| loss           | 0.500 % |          |        |                |        | ≤ 0     | MISSED |
+| latency p50    | 2.00 ms | 20.00 ms | 0.100x | 0.100–0.100    |        |         |        |
 `
 
 func TestTable(t *testing.T) {
@@ -42,7 +42,7 @@ func TestReportFiles(t *testing.T) {
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Rounds: 2, Window: 5, Rows: sample,
 		Results: []result{{"browsers", naive, 1, figures{OtherLoad: 0.5}, json.RawMessage(`{"steps":[]}`)}},
 	}
-	if r.met() {
+	if r.met(false) {
 		t.Error("met() = true with a missed target, want false")
 	}
 	var out strings.Builder
@@ -72,7 +72,7 @@ func TestReportFiles(t *testing.T) {
 	if len(back.Results) != 1 || back.Results[0].Figures.OtherLoad != 0.5 || len(back.Rows) != 3 || back.Rows[0].Ratio != 0.18 {
 		t.Errorf("got %+v", back)
 	}
-	if (&report{}).met() {
+	if (&report{}).met(false) {
 		t.Error("met() = true for an empty report, want false")
 	}
 }
