@@ -59,6 +59,9 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	if len(held) > 0 {
 		room = slices.MaxFunc(held, byLoad).owner.Room
 	}
+	if l.load() > l.limit.Load() {
+		held = append(held, l.httpEntries()...)
+	}
 	shrinks := l.shrink(held)
 	pause = l.rankingInterval()
 	l.mu.Unlock()
@@ -93,6 +96,16 @@ func (l *Ledger) entries() []entry {
 	for _, room := range l.rooms {
 		attribute(room)
 		for a := range room {
+			entries = append(entries, entry{a, a.load()})
+		}
+	}
+	return entries
+}
+
+// httpEntries returns the accounts of HTTP, which belong to no room. l.mu is held.
+func (l *Ledger) httpEntries() (entries []entry) {
+	for a := range l.rooms[""] {
+		if a.use == HTTP {
 			entries = append(entries, entry{a, a.load()})
 		}
 	}
@@ -180,12 +193,18 @@ func (l *Ledger) recover() {
 	}
 }
 
-// excess returns by how much the accounts that have not been ended exceed the limit.
-func (l *Ledger) excess(_ caller, running int64) int64 { return running - l.limit.Load() }
+// excess returns by how much the accounts that have not been ended exceed the limit. Clients
+// that have not been admitted have limits of their own, and no admitted work ends for them.
+func (l *Ledger) excess(_ caller, held []entry, running int64) int64 {
+	if slices.ContainsFunc(held, func(e entry) bool { return e.use.isAdmitted() }) {
+		running -= l.unadmitted.Load()
+	}
+	return running - l.limit.Load()
+}
 
 // endLargest ends the largest accounts of the largest caller, until they add up to the bytes that
 // goal returns or to a quarter of the caller. It reports whether it has ended any.
-func (l *Ledger) endLargest(goal func(largest caller, running int64) int64) bool {
+func (l *Ledger) endLargest(goal func(largest caller, held []entry, running int64) int64) bool {
 	l.mu.Lock()
 	entries := slices.DeleteFunc(l.entries(), func(e entry) bool { return e.ended })
 	var running int64
@@ -196,7 +215,7 @@ func (l *Ledger) endLargest(goal func(largest caller, running int64) int64) bool
 	slices.SortFunc(held, func(a, b entry) int { return byLoad(b, a) })
 	var ends []func()
 	var room string
-	for left := min(goal(largest, running), largest.load/4+1); left > 0 && len(held) > 0; held = held[1:] {
+	for left := min(goal(largest, held, running), largest.load/4+1); left > 0 && len(held) > 0; held = held[1:] {
 		e := held[0]
 		for p := range e.withParts() {
 			if p.onEnd != nil {
@@ -231,7 +250,7 @@ func (l *Ledger) measure() {
 	l.pressure = pressure
 	l.mu.Unlock()
 	if lasting {
-		l.endLargest(func(largest caller, _ int64) int64 {
+		l.endLargest(func(largest caller, _ []entry, _ int64) int64 {
 			if l.isTooSmallToBlame(largest) {
 				return 0
 			}

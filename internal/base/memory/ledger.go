@@ -35,6 +35,9 @@ const (
 	uses
 )
 
+// isAdmitted reports whether a use belongs to work that has passed admission.
+func (u Use) isAdmitted() bool { return u != HTTP && u != Connections }
+
 // String returns the use's name in metrics.
 func (u Use) String() string {
 	return [uses]string{"http", "connections", "sessions", "frames", "packets", "queues", "hls", "processes"}[u]
@@ -62,6 +65,7 @@ type Ledger struct {
 	wake chan struct{} // wakes Run; capacity 1
 
 	heap, processes atomic.Int64 // bytes
+	unadmitted      atomic.Int64 // the part of heap for HTTP and Connections
 	processWeight   atomic.Int64 // see Limits.processWeight
 	limit           atomic.Int64 // of load
 	processLimit    atomic.Int64 // Limits.Process
@@ -97,9 +101,14 @@ func (l *Ledger) readLimits() {
 // ProcessLimit returns the current Limits.Process.
 func (l *Ledger) ProcessLimit() int64 { return l.processLimit.Load() }
 
-// Spare returns how many more bytes can be charged before memory is nearly short, which may be
-// negative. It takes no lock.
-func (l *Ledger) Spare() int64 { return l.limit.Load()/10*7 - l.load() }
+// Spare returns how many more bytes can be charged until a percentage of the limit is in use, which
+// may be negative. It takes no lock.
+func (l *Ledger) Spare(percent int64) int64 {
+	if l == nil {
+		return unlimited / 2 // leaves room for adding a size
+	}
+	return l.limit.Load()*percent/100 - l.load()
+}
 
 // weigh converts the bytes of child processes to the bytes of heap that are as scarce.
 func (l *Ledger) weigh(processes int64) int64 { return processes * l.processWeight.Load() / weightUnit }
@@ -116,6 +125,9 @@ func (l *Ledger) add(use Use, change int64) {
 		l.processes.Add(change)
 	} else {
 		l.heap.Add(change)
+	}
+	if !use.isAdmitted() {
+		l.unadmitted.Add(change)
 	}
 	if change > 0 && l.load() > l.wakeAt.Load() {
 		select {

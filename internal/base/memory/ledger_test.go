@@ -187,6 +187,27 @@ func TestAudienceDoesNotEndTheLargestCallersSessions(t *testing.T) {
 	}
 }
 
+func TestUnadmittedClientsEndNoSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLedger(t, nil)
+		cameras := hold(l, Owner{fairshare.Holder{Credential: "admin"}, "cameras"}, Sessions, 70*mib)
+		const minimum = 16 * mib
+		requests := l.Open(Owner{}, HTTP)
+		requests.OnShrink(func() { requests.Set(max(requests.Allowance(), minimum)) })
+		requests.Set(40 * mib)
+		hold(l, owner(1, "pending", "", ""), Connections, minimum)
+		settle()
+		if cameras.Ended() || cameras.IsFull() || requests.Size() != minimum {
+			t.Fatalf("got ended=%t, full=%t and %d MiB for HTTP, want only HTTP to give way", cameras.Ended(), cameras.IsFull(), requests.Size()/mib)
+		}
+		cameras.Set(101 * mib)
+		settle()
+		if !cameras.Ended() {
+			t.Error("a session that exceeds the limit by itself was kept")
+		}
+	})
+}
+
 func TestRoomOutputsCountForTheirPublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLedger(t, nil)

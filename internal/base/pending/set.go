@@ -22,8 +22,9 @@ const (
 	// connectionSize estimates the bytes of a connection's goroutines, its buffers and its TLS state.
 	connectionSize = 32 << 10
 	maxSize        = MaxConnections * connectionSize
-	// Beyond minSize they take only memory that is spare, so that no admitted caller gives way to them.
-	minSize = maxSize / 4
+	// Beyond minSize they grow only until maxPercent of the ledger is in use, so that no admitted
+	// caller gives way to them.
+	minSize, maxPercent = maxSize / 4, 70
 	// credential makes all connections one caller in the ledger, however many addresses they have.
 	credential = "\x00\x00pending"
 	// inputWeight is how often a received byte counts: in a buffer, and parsed or answered.
@@ -164,10 +165,7 @@ func (s *Set) makeRoom() {
 
 // limit returns how many bytes the connections may take. It requires s.mu.
 func (s *Set) limit() int {
-	if s.ledger == nil {
-		return maxSize
-	}
-	return int(min(max(int64(s.size)+s.ledger.Spare(), minSize), maxSize))
+	return int(min(max(int64(s.size)+s.ledger.Spare(maxPercent), minSize), maxSize))
 }
 
 // oldestOfLargest compares subnets by connections, not by bytes: otherwise a flood of silent

@@ -31,6 +31,8 @@ const (
 	// minLimit is the smallest default limit in bytes, with which an operator can still manage a node.
 	minLimit = 16 << 20
 
+	// maxPercent is the use of the ledger beyond which HTTP does not grow. The rest is for sessions.
+	maxPercent = 90
 	// idle stands for the room of idle connections. It is not a valid name.
 	idle = "*"
 )
@@ -72,13 +74,14 @@ func New(limit int64, ledger *memory.Ledger) *Budget {
 	return b
 }
 
-// limit returns the current limit, which is lower while HTTP has to give way in the ledger.
+// limit returns the current limit, which is lower while the ledger is nearly full or makes HTTP give way.
 func (b *Budget) limit() int64 {
 	limit := b.maximum
 	if limit == 0 {
 		limit = max(b.ledger.ProcessLimit()/3, minLimit)
 	}
-	return min(limit, max(b.account.Allowance(), minLimit))
+	available := min(b.account.Allowance(), b.account.Size()+b.ledger.Spare(maxPercent))
+	return min(limit, max(available, minLimit))
 }
 
 // unlock updates the account and releases b.mu.

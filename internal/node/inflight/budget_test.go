@@ -12,6 +12,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 // testConn is a connection of an HTTP server that uses a Budget.
@@ -136,6 +139,20 @@ func TestConnectionsOfEvictedRequestsGiveWay(t *testing.T) {
 		later := conn.park("show")
 		if earlier.isEvicted() || later.isEvicted() || conn.isClosed() {
 			t.Errorf("got evicted requests %t and %t, and a closed connection %t; want none", earlier.isEvicted(), later.isEvicted(), conn.isClosed())
+		}
+	})
+}
+
+func TestHTTPLeavesMemoryForSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, 256<<20)
+		ledger.OpenRoom("cameras", memory.Packets).Set(80 << 20)
+		b := New(0, ledger)
+		for range 1000 {
+			connect(t, b, 1)
+		}
+		if got := ledger.Usage(0).Ratio; got < 0.89 || got > 0.9 {
+			t.Errorf("got %.2f of the ledger in use, want 0.9", got)
 		}
 	})
 }
