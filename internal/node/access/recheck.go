@@ -45,3 +45,11 @@ func (s *Sessions) recheck(a *Admission, end func(session.Cause)) {
 		end(session.CauseBusy)
 	}
 }
+
+// missedEnd reports whether the room's sessions were ended between an offer's admission and the
+// start of its session: with the call, or with the room for which its room token was issued.
+func (s *Sessions) missedEnd(a *Admission) bool {
+	name := a.publication.room
+	replaced := a.bearer.Joined && a.generation != unregistered && a.generation != generation(lookupRoom(s.registry, name))
+	return replaced || !CallEnded(s.registry, name).Equal(a.callEnded)
+}

@@ -40,6 +40,8 @@ type Admission struct {
 	publication publicationKey // the name is empty for a viewer
 	replace     bool           // the room lets publishers replace each other
 	e2ee        bool           // the room's setting when a publisher was admitted
+	generation  string         // of the room at admission
+	callEnded   time.Time      // the last end of a call in the room at admission
 	holder      fairshare.Holder
 	account     *memory.Account
 	ended       chan struct{} // closed when the session has released its place; nil without Admit
@@ -82,9 +84,11 @@ func (a *Admission) IsPublic() bool { return a.bearer.Public }
 func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []Participant) (labels session.Labels, done func(), err error) {
 	a := &Admission{bearer: p.bearer(), quota: s.policy.quotaOf(p.bearer(), from), publication: publicationKey{room: target.Room}}
 	a.holder, a.ended = p.Holder(target.Room, from), make(chan struct{})
+	room := lookupRoom(s.registry, target.Room)
+	a.generation, a.callEnded = generation(room), CallEnded(s.registry, target.Room)
 	if target.Action == auth.Publish {
 		a.publication.name = cmp.Or(target.Publication, MainPublication)
-		a.e2ee = lookupRoom(s.registry, target.Room).E2EE
+		a.e2ee = room.E2EE
 	}
 	labels = session.Labels{
 		Room: target.Room, Publication: target.Publication, Identity: p.Identity, Name: p.Name,
@@ -101,7 +105,6 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 	if a.quota == (quotaKey{}) {
 		return labels, done, nil
 	}
-	room := lookupRoom(s.registry, target.Room)
 	a.replace = room.Replace
 	if err := s.checkName(a, room); err != nil {
 		return labels, nil, err
@@ -140,8 +143,11 @@ func (s *Sessions) Started(e session.Event) {
 	for _, end := range evicted {
 		end(session.CauseBusy)
 	}
-	if a.publishes() {
-		s.recheck(a, e.Close) // the room may have changed since Admit
+	// The room may have changed since Admit.
+	if a.ended != nil && s.missedEnd(a) {
+		e.Close(session.CauseRoomEnded)
+	} else if a.publishes() {
+		s.recheck(a, e.Close)
 	}
 }
 
