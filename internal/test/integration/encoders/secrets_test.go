@@ -61,6 +61,9 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 			}
 		}
 
+		invite := fixture.Room{T: t, Node: n}.Invite("{}").Secret
+		n.Do(t, "GET", "/play/"+invite, nil, "")
+
 		allow, _ := dial.ParseAllow([]string{"127.0.0.1"})
 		dialer := dial.New(dial.Config{Allow: allow, Env: sim.ClientEnv(t)})
 		for _, path := range []string{static, unknown, "demo/" + static} {
@@ -74,7 +77,7 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		for _, secret := range []string{key, static, jwt, unknown} {
+		for _, secret := range []string{key, static, jwt, unknown, invite} {
 			if log.Contains(secret) {
 				t.Errorf("the log contains %.50s", secret)
 			}
