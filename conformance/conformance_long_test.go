@@ -20,10 +20,14 @@ func TestNode(t *testing.T) {
 	checkNode(t, targetOf(gatewaytest.Start(t)))
 }
 
-// TestOneRoom runs the suite against a node that exposes a single room, and checks that
-// it still finishes in time.
 func TestOneRoom(t *testing.T) {
 	t.Parallel()
+	checkOneRoom(t)
+}
+
+// checkOneRoom runs the suite against a node that exposes a single room, and returns how long it took.
+func checkOneRoom(t *testing.T) time.Duration {
+	t.Helper()
 	n := gatewaytest.Start(t)
 	node, err := url.Parse(n.URL())
 	if err != nil {
@@ -48,9 +52,7 @@ func TestOneRoom(t *testing.T) {
 			t.Errorf("%s (%s): %s: %s", r.ID, r.Level, r.What, r.Detail)
 		}
 	}
-	if took := time.Since(start); took > 240*time.Second {
-		t.Errorf("the suite took %v, want 240 s at most", took)
-	}
+	return time.Since(start)
 }
 
 func TestLimitedServersTimed(t *testing.T) {

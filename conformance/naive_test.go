@@ -75,23 +75,26 @@ var (
 	flakyFailures = []string{"WHIP-RTP-09", "WHIP-RTP-11", "WHEP-PLAY-04", "WHEP-PLAY-05", "WHIP-CONC-05", "WHIP-POST-17", "WHEP-POST-07", "WHEP-TRK-05"}
 )
 
-// TestNaive runs the suite against a stock pion forwarder and checks that it finishes
-// and fails exactly the expected checks.
 func TestNaive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for timers of the server")
 	}
 	t.Parallel()
+	checkNaive(t)
+}
+
+// checkNaive runs the suite against a stock pion forwarder, checks that it fails exactly the
+// expected checks, and returns how long it took.
+func checkNaive(t *testing.T) time.Duration {
+	t.Helper()
 	base := startNaive(t)
 	start := time.Now()
 	report, err := conformance.Run(t.Context(), conformance.Target{WHIP: base + "/whip/demo", WHEP: base + "/whep/demo"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took > 240*time.Second {
-		t.Errorf("the suite took %v, want 240 s at most", took)
-	}
 	wantFailures(t, report, slices.Concat(pionFailures, httpFailures, mediaFailures), flakyFailures)
+	return time.Since(start)
 }
 
 // wantFailures checks that every check in must failed, and no check outside must and

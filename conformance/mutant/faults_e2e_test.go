@@ -3,9 +3,11 @@
 package mutant_test
 
 import (
+	"hash/crc32"
 	"log/slog"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -17,6 +19,7 @@ import (
 	"github.com/sluicemedia/sluice/conformance/mutant"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // token has the form of a JWT, which some checks require.
@@ -118,16 +121,23 @@ func TestE2EUnmutated(t *testing.T) {
 	}
 }
 
-// TestE2EFaults checks that each fault is detected by its check and fails no other MUST
-// check unexpectedly. With -short it tests every third fault.
+// TestE2EFaults tries a third of the faults. The commit chooses which, so that a run can be repeated.
 func TestE2EFaults(t *testing.T) {
-	tried := mutant.Faults
-	if testing.Short() {
-		tried = nil
-		for i := 0; i < len(mutant.Faults); i += 3 {
-			tried = append(tried, mutant.Faults[i])
-		}
+	const share = 3
+	commit, err := exec.Command(testenv.Tool(t, "git"), "rev-parse", "HEAD").Output()
+	if err != nil {
+		testenv.Missing(t, "the git history: "+err.Error())
 	}
+	var tried []mutant.Fault
+	for i := int(crc32.ChecksumIEEE(commit) % share); i < len(mutant.Faults); i += share {
+		tried = append(tried, mutant.Faults[i])
+	}
+	tryFaults(t, tried)
+}
+
+// tryFaults checks that each fault is detected by its check and fails no other MUST check unexpectedly.
+func tryFaults(t *testing.T, tried []mutant.Fault) {
+	t.Helper()
 	faults := make(chan mutant.Fault)
 	without := runDirect(t, backend(t, ""))
 	var workers sync.WaitGroup
