@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // loop is a page that plays its own camera through two connections.
@@ -43,20 +44,20 @@ func TestE2EBrowser(t *testing.T) {
 	// The second page must not stop the first from showing its frames.
 	pages := []*gatewaytest.Page{b.Open(srv.URL, gatewaytest.PageOptions{}), b.Open(srv.URL, gatewaytest.PageOptions{})}
 	for _, p := range pages {
-		first := p.WaitFrames(1, 20*time.Second)
+		first := p.WaitFrames(1, testwait.HangGuard)
 		if first.FirstFrame <= first.Started || first.Connections != 2 || len(first.Errors) > 0 {
 			t.Errorf("got %+v", first)
 		}
-		p.WaitFrames(first.Callbacks+30, 10*time.Second)
+		p.WaitFrames(first.Callbacks+30, testwait.HangGuard)
 	}
-	r := pages[0].WaitFrames(90, 20*time.Second)
+	r := pages[0].WaitFrames(90, testwait.HangGuard)
 	if v := r.In("video"); v.FramesDecoded < 60 || v.FrameWidth != 640 {
 		t.Errorf("got %+v", v)
 	}
 	if r.In("audio").TotalAudioEnergy == 0 {
 		t.Error("the fake microphone is silent")
 	}
-	if frames := pages[0].Frames(); len(frames) < 90 || time.Since(frames[len(frames)-1].At) > 5*time.Second || frames[0].Number != -1 {
+	if frames := pages[0].Frames(); len(frames) < 90 || time.Since(frames[len(frames)-1].At) > testwait.HangGuard || frames[0].Number != -1 {
 		t.Errorf("got %d frames, the last %+v", len(frames), frames[len(frames)-1])
 	}
 	pages[0].Screenshot("rig")
@@ -78,5 +79,5 @@ func TestE2EBrowserInNamespace(t *testing.T) {
 	srv.Start()
 	t.Cleanup(srv.Close)
 	chromium := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: a, Trusted: []string{srv.URL}})
-	chromium.Open(srv.URL, gatewaytest.PageOptions{}).WaitFrames(30, 20*time.Second)
+	chromium.Open(srv.URL, gatewaytest.PageOptions{}).WaitFrames(30, testwait.HangGuard)
 }

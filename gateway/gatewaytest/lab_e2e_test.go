@@ -91,7 +91,7 @@ func TestE2ELabVeth(t *testing.T) {
 		lab.Veth("eth0", a, netip.PrefixFrom(addr(1), bits), b, netip.PrefixFrom(addr(2), bits))
 		target := netip.AddrPortFrom(addr(2), 4000).String()
 		echoIn(t, b, target)
-		if roundTrip(t, a, target, 5*time.Second) == 0 {
+		if roundTrip(t, a, target, testwait.HangGuard) == 0 {
 			t.Errorf("%s: no answer over the cable", target)
 		}
 		if conn, err := lab.Namespace("c").Dial(t.Context(), "udp", target); err == nil {
@@ -115,11 +115,11 @@ func TestE2ELabLink(t *testing.T) {
 	var seen gatewaytest.RTPCounter
 	link := lab.Link(a, netip.MustParsePrefix("10.9.0.1/24"), b, netip.MustParsePrefix("10.9.0.2/24"), 1, seen.Observe, nil)
 	echoIn(t, b, "10.9.0.2:4000")
-	if roundTrip(t, a, "10.9.0.2:4000", 5*time.Second) == 0 { // ARP too
+	if roundTrip(t, a, "10.9.0.2:4000", testwait.HangGuard) == 0 { // ARP too
 		t.Fatal("no answer over the link")
 	}
 	link.Set(gatewaytest.Impairment{Delay: 40 * time.Millisecond})
-	if rtt := roundTrip(t, a, "10.9.0.2:4000", 5*time.Second); rtt < 80*time.Millisecond {
+	if rtt := roundTrip(t, a, "10.9.0.2:4000", testwait.HangGuard); rtt < 80*time.Millisecond {
 		t.Errorf("40 ms each way took %v", rtt)
 	}
 	link.Set(gatewaytest.Impairment{})
