@@ -107,7 +107,7 @@ func (l localEncoders) Start(ctx context.Context, _, _ string, s encoder.Spec) (
 }
 
 // forVersions runs the cases at once, because they mostly wait for frames. Each runs with
-// one version of ffmpeg in make test, and with both in make test-long.
+// one version of ffmpeg in make test, and with both in make test-release.
 func forVersions(t *testing.T, names []string, body func(t *testing.T, i int, b *bed)) {
 	t.Helper()
 	var running sync.WaitGroup
