@@ -248,8 +248,12 @@ func (sc *streamConn) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
 	return true
 }
 
-// charge updates the account. sc.mu must be held.
-func (sc *streamConn) charge() { sc.account.SetRounded(streamSize + cap(sc.pending) + sc.spare) }
+// charge updates the account, unless the entry still counts the connection. sc.mu must be held.
+func (sc *streamConn) charge() {
+	if !sc.entry.IsPending() {
+		sc.account.SetRounded(streamSize + cap(sc.pending) + sc.spare)
+	}
+}
 
 // wakeWriter signals writeLoop. sc.mu must be held, and the connection must not be
 // closed.

@@ -117,6 +117,10 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
 		return false
 	}
+	if sc, ok := pc.transport.(*streamConn); ok && sc.account.Check() != nil {
+		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
+		return false
+	}
 	if !s.hasQuota(acct) {
 		pc.refuse(stun.CodeAllocQuotaReached, RefusedQuota)
 		return false

@@ -55,14 +55,19 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 		l.mu.Unlock()
 		return 0, ""
 	}
-	held := l.rank()
+	entries := l.entries()
+	held := l.rank(slices.Clone(entries))
 	if len(held) > 0 {
 		room = slices.MaxFunc(held, byLoad).owner.Room
 	}
-	if l.load() > l.limit.Load() {
-		held = append(held, l.httpEntries()...)
+	shrinking := l.laggingQueues(entries, l.largest)
+	for _, e := range held {
+		shrinking = slices.AppendSeq(shrinking, e.withParts())
 	}
-	shrinks := l.shrink(held)
+	if l.load() > l.limit.Load() {
+		shrinking = append(shrinking, l.httpAccounts()...)
+	}
+	shrinks := l.shrink(shrinking)
 	pause = l.rankingInterval()
 	l.mu.Unlock()
 	for _, shrink := range shrinks {
@@ -102,25 +107,19 @@ func (l *Ledger) entries() []entry {
 	return entries
 }
 
-// httpEntries returns the accounts of HTTP, which belong to no room. l.mu is held.
-func (l *Ledger) httpEntries() (entries []entry) {
+// httpAccounts returns the accounts of HTTP, which belong to no room. l.mu is held.
+func (l *Ledger) httpAccounts() (accounts []*Account) {
 	for a := range l.rooms[""] {
 		if a.use == HTTP {
-			entries = append(entries, entry{a, a.load()})
+			accounts = append(accounts, a)
 		}
 	}
-	return entries
+	return accounts
 }
 
-// rank sets l.largest and returns its accounts. l.mu is held.
-func (l *Ledger) rank() (held []entry) {
-	entries := l.entries()
-	l.byCredential = map[string]int64{}
-	for _, e := range entries {
-		if h := e.owner.Holder; h.Subnet.IsValid() {
-			l.byCredential[h.Credential] += e.sum(Sessions)
-		}
-	}
+// rank sets l.largest and returns its accounts. It reorders entries. l.mu is held.
+func (l *Ledger) rank(entries []entry) (held []entry) {
+	l.audiences = sumAudiences(entries, Sessions, Queues)
 	l.largest, held = largestCaller(entries)
 	l.ranked = time.Now()
 	if l.load() <= l.shortAt() && l.isTooSmallToBlame(l.largest) {
@@ -139,14 +138,13 @@ func (l *Ledger) check(a *Account) error {
 		return nil
 	}
 	if time.Since(l.ranked) >= l.rankingInterval() {
-		l.rank()
+		l.rank(l.entries())
 	}
 	// A node that is filled by many small callers is simply full. None is ended for a newcomer.
 	limit := l.limit.Load()
 	full := l.load() > limit/10*9 && l.largest.load < limit/8
 	// Nor may an audience grow until the largest caller's sessions end.
-	h := a.owner.Holder
-	crowds := l.load() > limit/20*19 && h.Subnet.IsValid() && l.byCredential[h.Credential] > limit/10
+	crowds := l.load() > limit/20*19 && l.inLargeAudience(a.owner, l.audiences)
 	if full || crowds || l.largest.includes(a.owner) {
 		l.refused++
 		return ErrShort
@@ -156,20 +154,17 @@ func (l *Ledger) check(a *Account) error {
 
 // shrink halves the allowances of accounts, or withdraws them if the ledger is full. It returns the
 // callbacks to run. l.mu is held.
-func (l *Ledger) shrink(held []entry) (shrinks []func()) {
+func (l *Ledger) shrink(accounts []*Account) (shrinks []func()) {
 	full := l.load() > l.limit.Load() || l.pressure == Critical
-	for _, e := range held {
-		for p := range e.withParts() {
-			old := p.allowance.Load()
-			allowance := min(old, p.Size()) / 2
-			if full {
-				allowance = 0
-			}
-			p.allowance.Store(allowance)
-			l.limited[p] = struct{}{}
-			if p.onShrink != nil && p.Size() > allowance {
-				shrinks = append(shrinks, p.onShrink)
-			}
+	for _, a := range accounts {
+		allowance := min(a.allowance.Load(), a.Size()) / 2
+		if full {
+			allowance = 0
+		}
+		a.allowance.Store(allowance)
+		l.limited[a] = struct{}{}
+		if a.onShrink != nil && a.Size() > allowance {
+			shrinks = append(shrinks, a.onShrink)
 		}
 	}
 	return shrinks
@@ -193,29 +188,35 @@ func (l *Ledger) recover() {
 	}
 }
 
-// excess returns by how much the accounts that have not been ended exceed the limit. Clients
-// that have not been admitted have limits of their own, and no admitted work ends for them.
-func (l *Ledger) excess(_ caller, held []entry, running int64) int64 {
-	if slices.ContainsFunc(held, func(e entry) bool { return e.use.isAdmitted() }) {
-		running -= l.unadmitted.Load()
+// excess returns by how much the entries exceed the limit, as far as the largest caller answers for
+// that. No admitted work ends for clients that have not been admitted, which have limits of their
+// own, or for the queues that another audience is about to drop. l.mu is held.
+func (l *Ledger) excess(entries []entry, largest caller) int64 {
+	excess := -l.limit.Load()
+	admitted := false
+	for _, e := range entries {
+		excess += e.load
+		admitted = admitted || e.use.isAdmitted() && largest.includes(e.owner)
 	}
-	return running - l.limit.Load()
+	if admitted {
+		excess -= l.unadmitted.Load()
+	}
+	for _, queue := range l.laggingQueues(entries, largest) {
+		excess -= max(0, queue.Size()-queue.Allowance())
+	}
+	return excess
 }
 
 // endLargest ends the largest accounts of the largest caller, until they add up to the bytes that
 // goal returns or to a quarter of the caller. It reports whether it has ended any.
-func (l *Ledger) endLargest(goal func(largest caller, held []entry, running int64) int64) bool {
+func (l *Ledger) endLargest(goal func(entries []entry, largest caller) int64) bool {
 	l.mu.Lock()
 	entries := slices.DeleteFunc(l.entries(), func(e entry) bool { return e.ended })
-	var running int64
-	for _, e := range entries {
-		running += e.load
-	}
-	largest, held := largestCaller(entries)
+	largest, held := largestCaller(slices.Clone(entries))
 	slices.SortFunc(held, func(a, b entry) int { return byLoad(b, a) })
 	var ends []func()
 	var room string
-	for left := min(goal(largest, held, running), largest.load/4+1); left > 0 && len(held) > 0; held = held[1:] {
+	for left := min(goal(entries, largest), largest.load/4+1); left > 0 && len(held) > 0; held = held[1:] {
 		e := held[0]
 		for p := range e.withParts() {
 			if p.onEnd != nil {
@@ -250,7 +251,7 @@ func (l *Ledger) measure() {
 	l.pressure = pressure
 	l.mu.Unlock()
 	if lasting {
-		l.endLargest(func(largest caller, _ []entry, _ int64) int64 {
+		l.endLargest(func(_ []entry, largest caller) int64 {
 			if l.isTooSmallToBlame(largest) {
 				return 0
 			}

@@ -71,16 +71,16 @@ type Ledger struct {
 	processLimit    atomic.Int64 // Limits.Process
 	wakeAt          atomic.Int64 // the load beyond which a charge wakes Run
 
-	mu           sync.Mutex                       // guards the fields below, and those of accounts that say so
-	rooms        map[string]map[*Account]struct{} // the open accounts, without their parts
-	count        int                              // of those accounts
-	limited      map[*Account]struct{}            // accounts and parts with an allowance
-	pressure     Pressure
-	largest      caller           // when memory was last short
-	byCredential map[string]int64 // the bytes for clients' Sessions then; "" stands for all anonymous ones
-	ranked       time.Time        // when largest was found
-	refused      uint64
-	ended        uint64
+	mu        sync.Mutex                       // guards the fields below, and those of accounts that say so
+	rooms     map[string]map[*Account]struct{} // the open accounts, without their parts
+	count     int                              // of those accounts
+	limited   map[*Account]struct{}            // accounts and parts with an allowance
+	pressure  Pressure
+	largest   caller           // when memory was last short
+	audiences map[string]int64 // their bytes for Sessions and Queues then
+	ranked    time.Time        // when largest was found
+	refused   uint64
+	ended     uint64
 }
 
 // New returns an empty Ledger. Callers give way only while Run runs.

@@ -208,6 +208,30 @@ func TestUnadmittedClientsEndNoSession(t *testing.T) {
 	})
 }
 
+func TestLaggingAudienceShrinksBeforeOthersEnd(t *testing.T) {
+	for _, credential := range []string{"", "password"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLedger(t, nil)
+			cameras := hold(l, Owner{fairshare.Holder{Credential: "admin"}, "cameras"}, Sessions, 70*mib)
+			healthy := hold(l, owner(100, "other", "", "other"), Sessions, 1).Part(Queues)
+			healthy.Set(mib)
+			var queues []*Account
+			for i := range 40 {
+				queue := hold(l, owner(i, credential, "", "show"), Sessions, 1).Part(Queues)
+				queue.Set(mib) // it is dropped with the next packet, not at once
+				queues = append(queues, queue)
+			}
+			settle()
+			if u := l.Usage(0); u.Ended != 0 || cameras.Ended() || healthy.Allowance() != unlimited {
+				t.Errorf("got %d sessions ended and an allowance of %d for another viewer, want only the audience to give way", u.Ended, healthy.Allowance())
+			}
+			if slices.ContainsFunc(queues, func(q *Account) bool { return !q.MustDrop(mib, time.Second) }) {
+				t.Error("a lagging viewer keeps its queue")
+			}
+		})
+	}
+}
+
 func TestRoomOutputsCountForTheirPublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLedger(t, nil)

@@ -40,6 +40,7 @@ const (
 type tcpConn struct {
 	conn    net.Conn
 	wake    chan struct{} // capacity 1
+	entry   *pending.Entry
 	account *memory.Account
 
 	mu     sync.Mutex // guards queue, spare, since and ending
@@ -75,8 +76,12 @@ func (c *tcpConn) WriteDatagram(b []byte) bool {
 	return true
 }
 
-// charge updates the account. c.mu is held.
-func (c *tcpConn) charge() { c.account.SetRounded(tcpConnSize + cap(c.queue) + c.spare) }
+// charge updates the account, unless the entry still counts the connection. c.mu is held.
+func (c *tcpConn) charge() {
+	if !c.entry.IsPending() {
+		c.account.SetRounded(tcpConnSize + cap(c.queue) + c.spare)
+	}
+}
 
 func (c *tcpConn) signal() {
 	select {
@@ -269,7 +274,8 @@ func (t *TCPServer) Serve(c net.Conn) {
 	if !pending.Of(c).IsPending() {
 		c = t.unbound.Track(c, nil)
 	}
-	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1), account: pending.Of(c).OpenAccount()}
+	entry := pending.Of(c)
+	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1), entry: entry, account: entry.OpenAccount()}
 	defer conn.account.Close()
 	conn.account.OnEnd(conn.end)
 	if !peer.IsValid() || !t.add(conn) {
@@ -280,7 +286,7 @@ func (t *TCPServer) Serve(c net.Conn) {
 	var writing sync.WaitGroup
 	writing.Go(conn.write)
 	path := OpenPath(t.mux, &PathConfig{Peer: peer, Transport: TransportTCP, Writer: conn, Ended: conn.end})
-	err := conn.read(path, pending.Of(c).Admit, t.UnboundTimeout)
+	err := conn.read(path, entry.Admit, t.UnboundTimeout)
 	path.Close()
 	conn.end()
 	writing.Wait()
