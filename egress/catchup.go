@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 const (
@@ -152,7 +153,7 @@ func (c *catchup) ahead(p *Packet) time.Duration {
 }
 
 func (c *catchup) duration(ticks uint32) time.Duration {
-	return time.Duration(ticks) * time.Second / time.Duration(c.clockRate)
+	return rtptime.Duration32(ticks, c.clockRate)
 }
 
 // skipTo queues key and drops the packets before it, except the rest of a partly sent

@@ -3,6 +3,8 @@ package egress
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 const (
@@ -11,8 +13,6 @@ const (
 	keepPast = 3 * time.Second
 	// maxRTT is the longest round-trip time that is accepted as valid.
 	maxRTT = 10 * time.Second
-	// ntpEpoch is 1970 in seconds of the NTP era (RFC 5905 section 6).
-	ntpEpoch = 2208988800
 )
 
 // report sends the sender reports of the viewer's streams in one datagram. It returns
@@ -92,7 +92,7 @@ func (s *Stream) senderReport(b *binding, c clockSample, now time.Time) senderRe
 	elapsed := now.Sub(c.at).Seconds() * float64(b.format.ClockRate)
 	return senderReport{
 		ssrc:      s.ssrc,
-		ntp:       ntpTime(now),
+		ntp:       rtptime.NTP(now),
 		timestamp: c.timestamp + uint32(int64(elapsed)) + b.offset,
 		packets:   s.packets,
 		octets:    s.octets,
@@ -154,7 +154,7 @@ func (v *Viewer) handleReport(r receptionReport, now time.Time) {
 		l.input.Reported, l.input.Loss = true, int64(r.fractionLost)*1000/256
 	}
 	if s.current != nil && s.current.format.ClockRate > 0 {
-		v.stats.Jitter = time.Duration(r.jitter) * time.Second / time.Duration(s.current.format.ClockRate)
+		v.stats.Jitter = rtptime.Duration32(r.jitter, s.current.format.ClockRate)
 	}
 }
 
@@ -164,16 +164,10 @@ func roundTrip(r receptionReport, now time.Time) (time.Duration, bool) {
 	if r.lastReport == 0 {
 		return 0, false
 	}
-	units := uint32(ntpTime(now)>>16) - r.lastReport - r.delay
+	units := uint32(rtptime.NTP(now)>>16) - r.lastReport - r.delay
 	rtt := time.Duration(units) * time.Second >> 16
 	if rtt <= 0 || rtt > maxRTT { // a negative value wraps to hours
 		return 0, false
 	}
 	return rtt, true
-}
-
-// ntpTime converts t to a 32.32 fixed-point NTP timestamp.
-func ntpTime(t time.Time) uint64 {
-	ns := t.UnixNano()
-	return uint64(ns/1e9+ntpEpoch)<<32 | uint64(ns%1e9)<<32/1e9
 }

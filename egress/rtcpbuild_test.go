@@ -9,6 +9,7 @@ import (
 	"github.com/pion/rtcp"
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // The builders produce the same bytes as pion.
@@ -94,8 +95,8 @@ func TestReportsShareDatagram(t *testing.T) {
 				if !reflect.DeepEqual(r.rtcp[1], want) {
 					t.Errorf("got %v, want %v", r.rtcp[1], want)
 				}
-				if a.NTPTime != ntpTime(now) || b.NTPTime != a.NTPTime {
-					t.Errorf("got times %x and %x, want %x", a.NTPTime, b.NTPTime, ntpTime(now))
+				if a.NTPTime != rtptime.NTP(now) || b.NTPTime != a.NTPTime {
+					t.Errorf("got times %x and %x, want %x", a.NTPTime, b.NTPTime, rtptime.NTP(now))
 				}
 			}
 			// After the audio is unbound, only the video is reported.

@@ -3,6 +3,8 @@ package egress
 import (
 	"math"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // maxClockSkew is how far two sources' clocks may disagree with their packets' arrival
@@ -51,7 +53,7 @@ type timeMapping struct {
 // at returns the capture time of timestamp according to the sample by, one of m.times.
 func (m timeMapping) at(timestamp uint32, by clockSample) time.Time {
 	ticks := int32(timestamp - m.offset - by.timestamp)
-	return by.at.Add(time.Duration(ticks) * time.Second / time.Duration(max(m.rate, 1)))
+	return by.at.Add(rtptime.Duration32(ticks, max(m.rate, 1)))
 }
 
 // since returns the capture interval between the timestamp earlier of another binding
@@ -145,7 +147,7 @@ func (b *binding) movedBy(p *Packet) time.Duration {
 	if ticks == 0 {
 		return 0
 	}
-	return time.Duration(ticks) * time.Second / time.Duration(b.format.ClockRate)
+	return rtptime.Duration32(ticks, b.format.ClockRate)
 }
 
 // timestampStep returns the timestamp increment across a source change. The increment

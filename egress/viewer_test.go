@@ -17,6 +17,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/srtp/v3"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -154,7 +155,7 @@ func TestSenderReports(t *testing.T) {
 				t.Errorf("report %d: got %v, want the CNAME", i, r.rtcp[1])
 			}
 			// The RTP and NTP times must agree.
-			elapsed := float64(int64(sr.NTPTime-ntpTime(start))) / (1 << 32)
+			elapsed := float64(int64(sr.NTPTime-rtptime.NTP(start))) / (1 << 32)
 			if d := float64(int32(sr.RTPTime-media)) - elapsed*90000; d < -2 || d > 2 {
 				t.Errorf("report %d: timestamp is %v ticks off the clock", i, d)
 			}
@@ -189,13 +190,6 @@ func TestSenderReports(t *testing.T) {
 		v.mu.Unlock()
 		_ = plane.Close()
 	})
-}
-
-func TestNTPTime(t *testing.T) {
-	at := time.Date(2026, 1, 1, 0, 0, 0, 500_000_000, time.UTC)
-	if got, want := ntpTime(at), uint64(3976214400)<<32|1<<31; got != want {
-		t.Errorf("got %#x, want %#x", got, want)
-	}
 }
 
 func TestWriteErrors(t *testing.T) {

@@ -3,6 +3,8 @@ package sfu
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // A publication from another node is an ordinary claim with three differences: it
@@ -197,7 +199,7 @@ func (t *Track) Report(now time.Time) (ntp uint64, timestamp uint32, ok bool) {
 	if !t.numbered {
 		// Use monotonic time since the epoch, because the wall clock may be adjusted.
 		epoch := t.rooms().epoch
-		return ntpTime(epoch.Add(now.Sub(epoch))), timestamp, true
+		return rtptime.NTP(epoch.Add(now.Sub(epoch))), timestamp, true
 	}
 	ntp, ok = t.claim.timing.ntp(now)
 	return ntp, timestamp, ok

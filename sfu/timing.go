@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 const (
@@ -170,7 +172,7 @@ func (g *claimTiming) sample(ntp uint64, at time.Duration) (sent time.Duration, 
 		g.offset, g.sampleCodecs = at, at
 		return 0, true
 	}
-	sent = ntpDuration(ntp - g.base)
+	sent = rtptime.Duration(int64(ntp-g.base), rtptime.NTPRate)
 	offset := at - sent
 	expected := g.offset + time.Duration(float64(at-g.sampleCodecs)*driftRate)
 	switch {
@@ -275,15 +277,6 @@ func (t *trackTiming) ticks(n int32) time.Duration {
 	return time.Duration(float64(n) / t.rate * float64(time.Second))
 }
 
-// ntpDuration converts a difference of NTP timestamps, 32.32 fixed point.
-func ntpDuration(d uint64) time.Duration {
-	seconds := int64(d) >> 32
-	fraction := int64(d & 0xffffffff)
-	// Clamp implausible differences to avoid overflow.
-	seconds = min(max(seconds, -1<<31), 1<<31)
-	return time.Duration(seconds)*time.Second + time.Duration(fraction*int64(time.Second)>>32)
-}
-
 func abs(d time.Duration) time.Duration { return max(d, -d) }
 
 // ntp returns the publisher's NTP time at now, or false if no sender report has
@@ -292,15 +285,7 @@ func (g *claimTiming) ntp(now time.Time) (ntp uint64, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	elapsed := now.Sub(g.epoch) - g.offset
-	seconds := elapsed / time.Second
-	fraction := elapsed - seconds*time.Second
-	return g.base + uint64(int64(seconds)<<32+int64(fraction)<<32/int64(time.Second)), g.known
-}
-
-// ntpTime converts t to the NTP format of RFC 3550 section 4.
-func ntpTime(t time.Time) uint64 {
-	const epoch = 2208988800 // seconds from 1900 to 1970
-	return uint64(t.Unix()+epoch)<<32 | uint64(t.Nanosecond())<<32/1e9
+	return g.base + uint64(rtptime.Ticks(elapsed, rtptime.NTPRate)), g.known
 }
 
 // reportedTimestamp extrapolates the last sender report, for a track that has received

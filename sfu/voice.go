@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // Loudness is in dB above the lowest audio level of RFC 6464, which is -127 dBov.
@@ -60,7 +61,7 @@ func (v *voiceMeter) observe(p *egress.Packet, clockRate uint32, at time.Duratio
 		return false // late
 	}
 	first, gap := v.seq == 0, at-time.Duration(v.lastPacket.Load())
-	length := time.Duration(int32(p.Timestamp-v.timestamp)) * time.Second / time.Duration(max(clockRate, 1))
+	length := rtptime.Duration32(int32(p.Timestamp-v.timestamp), max(clockRate, 1))
 	if length <= 0 || length > maxPacketTime {
 		v.credit, length = max(0, v.credit-max(length, 0)), packetTime
 	}

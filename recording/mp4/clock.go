@@ -3,6 +3,8 @@ package mp4
 import (
 	"math"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 const (
@@ -22,13 +24,11 @@ const (
 
 // ticks converts d, which is at most maxDuration, to the nearest number of ticks.
 func ticks(d time.Duration, rate uint32) int64 {
-	whole, rest := int64(d/time.Second), int64(d%time.Second)
-	return whole*int64(rate) + (rest*int64(rate)+int64(time.Second/2))/int64(time.Second)
+	return rtptime.NearestTicks(d, int64(rate))
 }
 
 // span converts n ticks to the nearest nanosecond. Passing the result to ticks yields n
 // again.
 func span(n int64, rate uint32) time.Duration {
-	r := int64(rate)
-	return time.Duration(n/r)*time.Second + time.Duration((n%r*int64(time.Second)+r/2)/r)
+	return rtptime.NearestDuration(n, int64(rate))
 }

@@ -3,6 +3,7 @@ package recorder
 import (
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/recording/spool"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -60,4 +61,4 @@ func (c *clock) sync(track *sfu.Track, now time.Time) spool.Sync {
 	return spool.Sync{Clock: c.count + ahead, Wire: timestamp, Delay: delay, Reported: reported}
 }
 
-func (c *clock) ticks(d time.Duration) int64 { return int64(d.Seconds()*float64(c.rate) + 0.5) }
+func (c *clock) ticks(d time.Duration) int64 { return rtptime.NearestTicks(d, int64(c.rate)) }

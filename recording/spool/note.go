@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -139,8 +140,7 @@ func (r *Rotated) Add(other Rotated) {
 
 // Ticks returns the duration of n ticks of an RTP clock with the given rate in Hz.
 func Ticks(n int64, rate uint32) time.Duration {
-	whole, rest := n/int64(rate), n%int64(rate)
-	return time.Duration(whole)*time.Second + time.Duration(rest)*time.Second/time.Duration(rate)
+	return rtptime.Duration(n, int64(rate))
 }
 
 // Format holds the properties that must not change within a track of a file: codec and

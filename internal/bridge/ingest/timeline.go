@@ -67,8 +67,3 @@ func (t *trackTimes) follow(dts time.Duration, other *trackTimes, now time.Time)
 		t.offset = expected - dts
 	}
 }
-
-// ticks converts a time to a clock of the given rate in Hz.
-func ticks(t time.Duration, rate int64) int64 {
-	return int64(t/time.Second)*rate + (int64(t%time.Second)*rate+int64(time.Second/2))/int64(time.Second)
-}

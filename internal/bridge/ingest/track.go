@@ -7,6 +7,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -41,14 +42,14 @@ func addTrack(claim *sfu.Claim, account *memory.Account, codec string, requestKe
 
 // write packetizes a frame. It is safe for concurrent use.
 func (t *track) write(pts time.Duration, data []byte) error {
-	return t.packets.WriteFrame(uint32(ticks(pts, t.rate)), data)
+	return t.packets.WriteFrame(uint32(rtptime.NearestTicks(pts, t.rate)), data)
 }
 
 // writeAudio sends Opus as it is, and G.711 in packets of at most 20 ms. It evens out rounded or
 // jittery times, which receivers would take for gaps.
 func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
 	const tolerance = 15 * time.Millisecond
-	if at := ticks(pts, t.rate); max(at-t.next, t.next-at) > ticks(tolerance, t.rate) {
+	if at := rtptime.NearestTicks(pts, t.rate); max(at-t.next, t.next-at) > rtptime.NearestTicks(tolerance, t.rate) {
 		t.next = at
 	}
 	if t.codec == frames.Opus {
@@ -66,7 +67,7 @@ func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
 // report ties the track to the stream's clock, which shows at now. t may be nil.
 func (t *track) report(at time.Duration, now time.Time) {
 	if t != nil {
-		t.track.SenderReport(uint64(ticks(at, 1<<32)), uint32(ticks(at, t.rate)), now)
+		t.track.SenderReport(uint64(rtptime.NearestTicks(at, rtptime.NTPRate)), uint32(rtptime.NearestTicks(at, t.rate)), now)
 	}
 }
 

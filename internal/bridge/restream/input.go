@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -96,7 +97,7 @@ func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
 		if f.Track != nil {
 			track = f.Track
 		}
-		step := time.Duration(f.Time-previous) * time.Second / time.Duration(track.Rate)
+		step := rtptime.Duration(f.Time-previous, int64(track.Rate))
 		at, previous = at+step, f.Time
 		estimate := playout.TimeOf(s.epoch, in.track, f.Time, track.Rate)
 		if drift := (at - estimate).Abs(); first || drift > maxDriftInGOP || f.Key && drift > maxDrift {

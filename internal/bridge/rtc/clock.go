@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // Sender reports correct a skew between these limits. A smaller one is noise, and a larger one
@@ -23,13 +25,13 @@ type clock struct {
 // advance returns the time of the next frame. That of the first one is its arrival.
 func (c *clock) advance(timestamp int64, arrival time.Duration) time.Duration {
 	if !c.started {
-		c.started, c.last, c.offset = true, timestamp, arrival-toDuration(timestamp, c.rate)
+		c.started, c.last, c.offset = true, timestamp, arrival-rtptime.Duration(timestamp, c.rate)
 	}
 	// Steps of half a frame interval keep the frames in order.
-	limit := max(0, toDuration(timestamp-c.last, c.rate)/2)
+	limit := max(0, rtptime.Duration(timestamp-c.last, c.rate)/2)
 	step := max(-limit, min(c.skew, limit))
 	c.last, c.offset, c.skew = timestamp, c.offset+step, c.skew-step
-	return c.offset + toDuration(timestamp, c.rate)
+	return c.offset + rtptime.Duration(timestamp, c.rate)
 }
 
 // alignTo begins to move c to where the sender reports place it relative to reference (RFC 3550
@@ -38,7 +40,7 @@ func (c *clock) alignTo(reference *clock) {
 	if !c.started || !reference.started || c.report == nil || reference.report == nil {
 		return
 	}
-	between := toDuration(int64(c.report.NTPTime-reference.report.NTPTime), 1<<32)
+	between := rtptime.Duration(int64(c.report.NTPTime-reference.report.NTPTime), rtptime.NTPRate)
 	if skew := reference.reportTime() + between - c.reportTime(); skew.Abs() >= minSkew && skew.Abs() <= maxSkew {
 		c.skew = skew
 	} else {
@@ -47,20 +49,5 @@ func (c *clock) alignTo(reference *clock) {
 }
 
 func (c *clock) reportTime() time.Duration {
-	return c.offset + toDuration(c.last+int64(int32(c.report.RTPTime-uint32(c.last))), c.rate)
-}
-
-// toDuration and toTicks convert whole seconds separately, or they would overflow in a day.
-func toDuration(ticks, rate int64) time.Duration {
-	return time.Duration(ticks/rate*1e9 + ticks%rate*1e9/rate)
-}
-
-func toTicks(d time.Duration, rate int64) int64 {
-	return int64(d/time.Second)*rate + (int64(d%time.Second)*rate+5e8)/1e9
-}
-
-// ntpTime returns the seconds since 1900 as a 32.32 fixed-point number.
-func ntpTime(t time.Time) uint64 {
-	const unixEpoch = 2208988800
-	return uint64(t.Unix()+unixEpoch)<<32 | uint64(t.Nanosecond())<<32/1e9
+	return c.offset + rtptime.Duration(c.last+int64(int32(c.report.RTPTime-uint32(c.last))), c.rate)
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 )
 
@@ -41,7 +42,7 @@ func newSender(codec webrtc.RTPCodecCapability, account *memory.Account, epoch *
 }
 
 func (s *sender) timestamp(at time.Duration) uint32 {
-	return s.base + uint32(toTicks(at, int64(s.codec.ClockRate)))
+	return s.base + uint32(rtptime.NearestTicks(at, int64(s.codec.ClockRate)))
 }
 
 // start adds the track to c, and sends until c is closed.
@@ -95,7 +96,7 @@ func (s *sender) sendPackets(pc *webrtc.PeerConnection) {
 		report.PacketCount++
 		report.OctetCount += uint32(n - headerSize)
 		if now := time.Now(); now.Sub(reported) >= reportInterval {
-			reported, report.NTPTime, report.RTPTime = now, ntpTime(now), s.timestamp(now.Sub(*s.epoch.Load()))
+			reported, report.NTPTime, report.RTPTime = now, rtptime.NTP(now), s.timestamp(now.Sub(*s.epoch.Load()))
 			_ = pc.WriteRTCP([]rtcp.Packet{&report, rtcp.NewCNAMESourceDescription(s.ssrc, streamID)})
 		}
 	}

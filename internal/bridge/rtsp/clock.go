@@ -1,6 +1,10 @@
 package rtsp
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
+)
 
 // Many cameras send wrong or noisy sender reports, so they count only within these limits.
 const (
@@ -38,12 +42,12 @@ func (c *clock) advance(timestamp uint32) {
 // at returns the time of a timestamp near that of the last packet.
 func (c *clock) at(timestamp uint32) time.Duration {
 	ticks := c.ticks + int64(int32(timestamp-c.timestamp))
-	return c.offset + time.Duration(ticks/c.rate)*time.Second + time.Duration(ticks%c.rate*int64(time.Second)/c.rate)
+	return c.offset + rtptime.Duration(ticks, c.rate)
 }
 
 // skew returns how far c must move to agree with other, or false if that is unknown.
 func (c *clock) skew(other *clock) (time.Duration, bool) {
-	between := time.Duration(float64(int64(c.reportNTP-other.reportNTP)) / (1 << 32) * float64(time.Second))
+	between := rtptime.Duration(int64(c.reportNTP-other.reportNTP), rtptime.NTPRate)
 	return other.at(other.reportRTP) + between - c.at(c.reportRTP), c.started && other.started && c.reportNTP != 0 && other.reportNTP != 0
 }
 

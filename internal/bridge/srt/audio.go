@@ -10,6 +10,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/substructs"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -71,7 +72,7 @@ func (a *audioSplitter) add(data []byte, samples, rate, channels int, config []b
 		a.format = &bridge.Format{Codec: a.codec, Rate: rate, Channels: channels, Config: config}
 	}
 	a.frames = append(a.frames, bridge.Frame{Format: a.format, PTS: a.pts, DTS: a.pts, Data: bytes.Clone(data)})
-	a.pts += time.Duration(samples) * time.Second / time.Duration(rate)
+	a.pts += rtptime.Duration(int64(samples), int64(rate))
 }
 
 func (a *audioSplitter) addAAC(data []byte, c *mpeg4audio.AudioSpecificConfig) {

@@ -11,6 +11,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/substructs"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -87,4 +88,6 @@ func (m *muxer) writeVideo(f bridge.Frame) error {
 }
 
 // ticks converts a time to 90 kHz. It adds a second, because the PCR precedes the first frame.
-func ticks(t time.Duration) int64 { return ((t+time.Second).Microseconds()*9 + 50) / 100 }
+func ticks(t time.Duration) int64 {
+	return rtptime.NearestTicks((t + time.Second).Truncate(time.Microsecond), 90000)
+}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 func TestRingPlacesAudio(t *testing.T) {
@@ -104,7 +106,7 @@ func TestSourcePlaysOnTimeWhateverItsClock(t *testing.T) {
 			p.captured, p.data[0] = now-skew, byte(n)
 			s.putPicture(p, now)
 			clear(sum)
-			s.addSamples(sum, ticks(now, sampleRate))
+			s.addSamples(sum, rtptime.Ticks(now, sampleRate))
 			s.draw(canvas, rect{size: canvas.size}, now)
 			want := n - int(jitterMargin/block) - 1
 			if heard, seen := int(sum[0]), int(canvas.data[0]); n >= 200 && (heard != want || seen < want-2 || seen > want+2) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // clock is the timeline of a mix. All times in this package are durations on it.
@@ -18,24 +19,14 @@ func (c clock) now() time.Duration { return time.Since(c.epoch) }
 
 func (c clock) at(t time.Time) time.Duration { return t.Sub(c.epoch) }
 
-// ticks converts a time to units of which a second has rate.
-func ticks(d time.Duration, rate int64) int64 {
-	return int64(d/time.Second)*rate + int64(d%time.Second)*rate/int64(time.Second)
-}
-
-// duration is the inverse of ticks.
-func duration(n, rate int64) time.Duration {
-	return time.Duration(n/rate)*time.Second + time.Duration(n%rate)*time.Second/time.Duration(rate)
-}
-
 // pace calls step rate times a second with the number of the step on the clock, until it
 // fails or ctx is done. If it falls more than slack steps behind, it continues at the present.
 func (c clock) pace(ctx context.Context, rate, slack int64, step func(n int64) error) error {
-	for n := ticks(c.now(), rate) + 1; ctx.Err() == nil; n++ {
-		if err := retry.Sleep(ctx, duration(n, rate)-c.now()); err != nil {
+	for n := rtptime.Ticks(c.now(), rate) + 1; ctx.Err() == nil; n++ {
+		if err := retry.Sleep(ctx, rtptime.Duration(n, rate)-c.now()); err != nil {
 			break
 		}
-		if present := ticks(c.now(), rate); present-n > slack {
+		if present := rtptime.Ticks(c.now(), rate); present-n > slack {
 			n = present
 		}
 		if err := step(n); err != nil {

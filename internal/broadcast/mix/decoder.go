@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
@@ -99,7 +100,7 @@ func (d decoder) feed(ctx context.Context, t *tap, c *child, check func(ms int64
 func (d decoder) captureTime(f frameio.Frame, rate uint32) time.Duration {
 	now := time.Now()
 	stamp, _, known := d.track.Moment(now)
-	captured := d.clock.at(now) + duration(int64(int32(uint32(f.Time)-stamp)), int64(max(rate, 1)))
+	captured := d.clock.at(now) + rtptime.Duration32(int32(uint32(f.Time)-stamp), max(rate, 1))
 	if arrived := d.clock.at(f.Arrived); !known || (captured-arrived).Abs() > maxSkew {
 		captured = arrived
 	}
@@ -156,7 +157,7 @@ func (d decoder) decodeAudio(ctx context.Context, running func()) error {
 			if _, err := io.ReadFull(c.Out[0], pcm); err != nil {
 				return err
 			}
-			d.source.putSamples(pcm, duration(pts, sampleRate), d.clock.now())
+			d.source.putSamples(pcm, rtptime.Duration(pts, sampleRate), d.clock.now())
 			c.responded()
 			running()
 		}
@@ -263,7 +264,7 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 			if _, err := io.ReadFull(c.Out[0], p.data); err != nil {
 				return err
 			}
-			p.captured, p.rotation = duration(pts, 1000), turns.at(pts)
+			p.captured, p.rotation = rtptime.Duration(pts, 1000), turns.at(pts)
 			p = d.source.putPicture(p, d.clock.now())
 			c.responded()
 			running()

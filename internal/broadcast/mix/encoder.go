@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -74,7 +75,7 @@ func (m *mixer) encodeVideo(ctx context.Context, s size, args []string, out *fra
 func (s *scene) compose(canvas *picture, n int64) {
 	canvas.clear()
 	for i, cell := range arrange(s.layout, canvas.size, len(s.tiles)) {
-		s.tiles[i].draw(canvas, cell, duration(n, frameRate)+frameInterval/2)
+		s.tiles[i].draw(canvas, cell, rtptime.Duration(n, frameRate)+frameInterval/2)
 	}
 }
 

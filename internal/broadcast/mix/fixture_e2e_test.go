@@ -31,6 +31,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
@@ -332,7 +333,7 @@ func (s *studio) watch() *viewer {
 			}
 		}
 		if onset >= 0 && !wasLoud {
-			v.beeps = append(v.beeps, at+duration(int64(onset), sampleRate))
+			v.beeps = append(v.beeps, at+rtptime.Duration(int64(onset), sampleRate))
 		}
 		v.audio, wasLoud = v.audio[max(0, len(v.audio)-sampleRate/5):], onset >= 0
 	})
@@ -359,7 +360,7 @@ func (v *viewer) decode(track *sfu.Track, output string, frameSize int, got func
 			if w == nil {
 				w, _ = frameio.NewMatroskaWriter(p.In[0], *f.Track)
 			}
-			at := duration(f.Time, int64(track.Offer().Codec.ClockRate))
+			at := rtptime.Duration(f.Time, int64(track.Offer().Codec.ClockRate))
 			times <- at
 			_ = w.Write(at.Milliseconds(), f.Key, f.Data) // fails at the end of the test
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -105,7 +106,7 @@ func TestMixOutlastsItsOwnership(t *testing.T) {
 
 func TestClockLastsForYears(t *testing.T) {
 	const long = 10*365*24*time.Hour + 20*time.Millisecond
-	if got := duration(ticks(long, videoRate), videoRate); got != long {
+	if got := rtptime.Duration(rtptime.Ticks(long, videoRate), videoRate); got != long {
 		t.Errorf("got %v, want %v", got, long)
 	}
 }
@@ -115,7 +116,7 @@ func FuzzReadListed(f *testing.F) {
 	f.Add("0, -1, -1, 1, 99999999, 0x0, F=0x0\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		pts, size, err := readListed(bufio.NewScanner(strings.NewReader(text)))
-		if err == nil && (duration(pts, 1000) < 0 || size < 0 || size > maxAudioFrame) {
+		if err == nil && (rtptime.Duration(pts, 1000) < 0 || size < 0 || size > maxAudioFrame) {
 			t.Errorf("got time %d and size %d", pts, size)
 		}
 	})

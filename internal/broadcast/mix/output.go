@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/node/access"
@@ -184,7 +185,7 @@ func (o *output) report() {
 	now := time.Now()
 	at := o.mixer.clock.at(now)
 	for _, t := range []*outputTrack{&o.audio, &o.video} {
-		t.track.SenderReport(uint64(ticks(at, 1<<32)), uint32(ticks(at, t.rate)), now)
+		t.track.SenderReport(uint64(rtptime.Ticks(at, rtptime.NTPRate)), uint32(rtptime.Ticks(at, t.rate)), now)
 	}
 }
 

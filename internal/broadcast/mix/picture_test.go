@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
@@ -55,14 +56,14 @@ func TestJitterDoesNotMakePicturesStutter(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	var q pictureQueue
 	for n := range int64(300) { // each is due around a tick of the mix
-		due := duration(n, frameRate) + time.Duration(random.IntN(9)-4)*time.Millisecond
+		due := rtptime.Duration(n, frameRate) + time.Duration(random.IntN(9)-4)*time.Millisecond
 		q.put(&picture{captured: time.Duration(n), due: due})
 	}
 	q.advance(frameInterval / 4)
 	irregular := 0
 	for n := int64(1); n < 300; n++ {
 		before := q.shown.captured
-		q.advance(duration(n, frameRate))
+		q.advance(rtptime.Duration(n, frameRate))
 		if q.shown.captured != before+1 {
 			irregular++
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -118,7 +119,7 @@ func (s *source) draw(canvas *picture, cell rect, at time.Duration) {
 func (s *source) putSamples(pcm []byte, captured, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.samples.write(pcm, ticks(s.delay.schedule(audioKind, captured, now), sampleRate))
+	s.samples.write(pcm, rtptime.Ticks(s.delay.schedule(audioKind, captured, now), sampleRate))
 }
 
 // addSamples adds the audio from a position on the clock, in samples, to sum.

@@ -1,6 +1,10 @@
 package playout
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
+)
 
 // AudioRate is the sample rate of Opus and of the AAC, in Hz.
 const AudioRate = 48000
@@ -12,4 +16,4 @@ type AudioFrame struct {
 }
 
 // AudioTime returns the duration of a number of samples at AudioRate.
-func AudioTime(ticks int64) time.Duration { return time.Duration(ticks * 62500 / 3) }
+func AudioTime(ticks int64) time.Duration { return rtptime.Duration(ticks, AudioRate) }

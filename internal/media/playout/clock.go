@@ -3,6 +3,7 @@ package playout
 import (
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -20,6 +21,6 @@ func TimeOf(epoch time.Time, t *sfu.Track, timestamp int64, rate uint32) time.Du
 	if !ok {
 		return now.Sub(epoch)
 	}
-	age := time.Duration(int32(moment-uint32(timestamp))) * time.Second / time.Duration(rate)
+	age := rtptime.Duration32(int32(moment-uint32(timestamp)), rate)
 	return now.Sub(epoch) - min(max(age, -maxFrameLead), maxFrameAge)
 }

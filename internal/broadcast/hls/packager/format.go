@@ -16,6 +16,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4/seekablebuffer"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mp4/codecs"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -30,10 +31,9 @@ const (
 
 var errRecord = errors.New("invalid configuration record")
 
-// videoTicks and audioTicks round a time to a track's time scale. The fractions are
-// reduced so that they do not overflow for decades.
-func videoTicks(d time.Duration) int64 { return (int64(d)*9 + 50000) / 100000 }
-func audioTicks(d time.Duration) int64 { return (int64(d)*3 + 31250) / 62500 }
+// videoTicks and audioTicks round a time to a track's time scale.
+func videoTicks(d time.Duration) int64 { return rtptime.NearestTicks(d, videoRate) }
+func audioTicks(d time.Duration) int64 { return rtptime.NearestTicks(d, audioRate) }
 
 // format is a decoder configuration. It is immutable, and a rendition has a discontinuity
 // wherever the pointer changes.
