@@ -1,6 +1,8 @@
 // Package ffmpeg runs ffmpeg as a child process: without a shell, with a minimal
 // environment, at a lower priority than the node, with limits on pixels and memory, and
 // never for longer than the node.
+//
+// For live media, [Tool.Convert] runs a child under a watchdog, and a [Supervisor] restarts it.
 package ffmpeg
 
 import (

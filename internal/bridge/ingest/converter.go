@@ -3,18 +3,15 @@ package ingest
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -37,11 +34,6 @@ const (
 	// How long ffmpeg may produce nothing, at first and later.
 	converterStartup, converterStall = 20 * time.Second, 5 * time.Second
 	minBackoff, maxBackoff           = time.Second, 30 * time.Second
-)
-
-var (
-	errStalled     = errors.New("ffmpeg produces no audio")
-	errInterrupted = errors.New("the audio has paused or changed its format")
 )
 
 // converter turns AAC or MP3 into Opus, and restarts ffmpeg when it fails.
@@ -81,66 +73,49 @@ func (c *converter) dequeued(f bridge.Frame) { c.account.Add(-int64(cap(f.Data))
 
 // run converts until ctx is done.
 func (c *converter) run(ctx context.Context) {
-	for failures := 0; ; {
-		var first bridge.Frame
-		select {
-		case first = <-c.in:
-			c.dequeued(first)
-		case <-ctx.Done():
-			return
-		}
-		began := time.Now()
-		err := c.convert(ctx, first)
-		pause := minBackoff - time.Since(began) // a stream must not start processes at will
-		if ctx.Err() == nil && !errors.Is(err, errInterrupted) {
-			failures++
-			if time.Since(began) > maxBackoff {
-				failures = 1
+	var first bridge.Frame
+	ffmpeg.Supervisor{
+		MinBackoff: minBackoff, MaxBackoff: maxBackoff,
+		MinInterval: minBackoff, // a stream must not start processes at will
+		Await: func(ctx context.Context) {
+			select {
+			case first = <-c.in:
+				c.dequeued(first)
+			case <-ctx.Done():
 			}
-			pause = retry.Backoff(minBackoff, maxBackoff, failures)
+		},
+		Attempt: func(ctx context.Context) error { return c.convert(ctx, first) },
+		Failed: func(err error) {
 			if !c.failing.Swap(true) {
 				c.log.Warn("audio cannot be converted", "codec", first.Format.Codec, "err", err)
 			}
-		}
-		if retry.Sleep(ctx, pause) != nil || ctx.Err() != nil {
-			return
-		}
-		for pause > 0 && len(c.in) > 0 { // too late to be played
-			c.dequeued(<-c.in)
-		}
-	}
+		},
+		AfterPause: func() {
+			for len(c.in) > 0 { // too late to be played
+				c.dequeued(<-c.in)
+			}
+		},
+	}.Run(ctx)
 }
 
 // convert runs one process and returns why it ended.
 func (c *converter) convert(ctx context.Context, first bridge.Frame) error {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
 	packet := make([]byte, c.bitrate/bitrateStep)
 	args := strings.Fields(fmt.Sprintf(opusArgs, ffmpeg.InputURL(0), len(packet)*bitrateStep, ffmpeg.OutputURL(0)))
-	process, err := c.tool.Start(ctx, ffmpeg.Command{Name: "audio to Opus", Account: c.account, Args: args, Inputs: 1, Outputs: 1, Urgent: true})
-	if err != nil {
-		return err
-	}
-	watchdog := time.AfterFunc(converterStartup, func() { stop(errStalled) })
-	defer watchdog.Stop()
-	var wg sync.WaitGroup
-	wg.Go(func() { stop(c.feed(ctx, process.In[0], first)) })
-	wg.Go(func() {
+	cmd := ffmpeg.Command{Name: "audio to Opus", Account: c.account, Args: args, Outputs: 1, Urgent: true}
+	timeouts := ffmpeg.Timeouts{Startup: converterStartup, Stall: converterStall, Continuous: true}
+	write := func(ctx context.Context, child *ffmpeg.Conversion) error { return c.feed(ctx, child, first) }
+	return c.tool.Convert(ctx, cmd, timeouts, write, func(_ context.Context, child *ffmpeg.Conversion) error {
 		for pts := first.PTS - opusDelay; ; pts += opusDuration {
-			if _, err := io.ReadFull(process.Out[0], packet); err != nil {
-				stop(fmt.Errorf("read from ffmpeg: %w", err))
-				return
+			if _, err := io.ReadFull(child.Out[0], packet); err != nil {
+				return fmt.Errorf("read from ffmpeg: %w", err)
 			}
-			watchdog.Reset(converterStall)
+			child.Responded()
 			c.failing.Store(false)
 			c.emit(pts, packet)
 			c.emitted.Store(int64(pts))
 		}
 	})
-	<-ctx.Done()
-	process.Kill()
-	wg.Wait()
-	return errors.Join(context.Cause(ctx), process.Wait())
 }
 
 // feed writes frames to ffmpeg, beginning with first. It ends at a long gap, which ffmpeg would
@@ -163,12 +138,12 @@ func (c *converter) feed(ctx context.Context, to io.Writer, first bridge.Frame) 
 		case f = <-c.in:
 			c.dequeued(f)
 		case <-paused.C:
-			return errInterrupted
+			return ffmpeg.ErrInterrupted
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	return errInterrupted
+	return ffmpeg.ErrInterrupted
 }
 
 func sameAudio(a, b *bridge.Format) bool {

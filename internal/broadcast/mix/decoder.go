@@ -82,7 +82,7 @@ func (t *tap) next(ctx context.Context) (err error) {
 }
 
 // feed writes frames to a child, with their capture times, until check refuses one.
-func (d decoder) feed(ctx context.Context, t *tap, c *child, check func(ms int64) error) error {
+func (d decoder) feed(ctx context.Context, t *tap, c *ffmpeg.Conversion, check func(ms int64) error) error {
 	w, err := frameio.NewMatroskaWriter(c, t.format)
 	for err == nil {
 		ms := d.captureTime(t.frame, t.format.Rate).Milliseconds()
@@ -145,8 +145,10 @@ func (d decoder) decodeAudio(ctx context.Context, running func()) error {
 	defer t.Close()
 	const graph = "[0:a]aresample=48000,aformat=sample_fmts=s16:channel_layouts=stereo,asplit[list][raw]"
 	cmd := d.decodeCommand(audioInput(), graph, "-c:a pcm_s16be", "-c:a pcm_s16be -flush_packets 1 -f s16be")
-	write := func(ctx context.Context, c *child) error { return d.feed(ctx, t, c, func(int64) error { return nil }) }
-	return d.service.runChild(ctx, cmd, write, func(c *child) error {
+	write := func(ctx context.Context, c *ffmpeg.Conversion) error {
+		return d.feed(ctx, t, c, func(int64) error { return nil })
+	}
+	return d.service.runChild(ctx, cmd, write, func(_ context.Context, c *ffmpeg.Conversion) error {
 		var pcm []byte
 		for list := bufio.NewScanner(c.Out[1]); ; {
 			pts, n, err := readListed(list)
@@ -158,7 +160,7 @@ func (d decoder) decodeAudio(ctx context.Context, running func()) error {
 				return err
 			}
 			d.source.putSamples(pcm, rtptime.Duration(pts, sampleRate), d.clock.now())
-			c.responded()
+			c.Responded()
 			running()
 		}
 	})
@@ -254,8 +256,8 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 	const keep = "-fps_mode passthrough -enc_time_base 1:1000 -threads 1"
 	graph := fmt.Sprintf("[0:v]scale=%d:%d:flags=bilinear:out_range=tv,format=yuv420p,split[list][raw]", out.w, out.h)
 	cmd := d.decodeCommand(input, graph, keep+" -c:v wrapped_avframe", keep+" -flush_packets 1 -f rawvideo")
-	write := func(ctx context.Context, c *child) error { return d.feed(ctx, t, c, check) }
-	return d.service.runChild(ctx, cmd, write, func(c *child) error {
+	write := func(ctx context.Context, c *ffmpeg.Conversion) error { return d.feed(ctx, t, c, check) }
+	return d.service.runChild(ctx, cmd, write, func(_ context.Context, c *ffmpeg.Conversion) error {
 		for list, p := bufio.NewScanner(c.Out[1]), newPicture(out); ; {
 			pts, _, err := readListed(list)
 			if err != nil {
@@ -266,7 +268,7 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 			}
 			p.captured, p.rotation = rtptime.Duration(pts, 1000), turns.at(pts)
 			p = d.source.putPicture(p, d.clock.now())
-			c.responded()
+			c.Responded()
 			running()
 		}
 	})

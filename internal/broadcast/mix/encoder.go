@@ -40,7 +40,7 @@ func (m *mixer) encodeVideo(ctx context.Context, s size, args []string, out *fra
 		Args: slices.Concat(ffmpeg.PixelLimit(s.area()), strings.Fields(input), []string{ffmpeg.InputURL(0)}, args, []string{ffmpeg.OutputURL(0)}),
 	}
 	var stamps stampRing
-	write := func(ctx context.Context, c *child) error {
+	write := func(ctx context.Context, c *ffmpeg.Conversion) error {
 		canvas, account := newPicture(s), m.account.Part(memory.Queues)
 		defer account.Close()
 		account.Set(int64(len(canvas.data)))
@@ -56,7 +56,7 @@ func (m *mixer) encodeVideo(ctx context.Context, s size, args []string, out *fra
 			return err
 		})
 	}
-	return m.service.runChild(ctx, cmd, write, func(c *child) error {
+	return m.service.runChild(ctx, cmd, write, func(_ context.Context, c *ffmpeg.Conversion) error {
 		for r := frameio.NewFLVReader(c.Out[0]); ; {
 			p, err := r.Read()
 			if err != nil {
@@ -65,7 +65,7 @@ func (m *mixer) encodeVideo(ctx context.Context, s size, args []string, out *fra
 			if err := out.WriteFrame(stamps.of((p.Millis*frameRate+500)/1000).Load(), p.Data); err != nil {
 				return err
 			}
-			c.responded()
+			c.Responded()
 			running()
 		}
 	})
@@ -84,7 +84,7 @@ func (m *mixer) encodeAudio(ctx context.Context, out *frameio.Source, running fu
 	output := fmt.Sprintf("-map 0:a -c:a %s -b:a %d -vbr off -frame_duration %d -compression_level 5 -flush_packets 1 -f data", audioEncoder, audioBitrate, 1000/blockRate)
 	cmd := ffmpeg.Command{Name: "mix encoder", Account: m.account, Outputs: 1, Args: slices.Concat(audioInput(), strings.Fields(output), []string{ffmpeg.OutputURL(0)})}
 	var stamps stampRing
-	write := func(ctx context.Context, c *child) error {
+	write := func(ctx context.Context, c *ffmpeg.Conversion) error {
 		// ffmpeg would read raw PCM in pieces of up to 85 ms.
 		w, err := frameio.NewMatroskaWriter(c, frames.Track{Kind: "audio", Codec: "L16", Rate: sampleRate, Channels: channels})
 		if err != nil {
@@ -107,7 +107,7 @@ func (m *mixer) encodeAudio(ctx context.Context, out *frameio.Source, running fu
 			return w.Write(written*1000/blockRate, true, pcm)
 		})
 	}
-	return m.service.runChild(ctx, cmd, write, func(c *child) error {
+	return m.service.runChild(ctx, cmd, write, func(_ context.Context, c *ffmpeg.Conversion) error {
 		packet := make([]byte, packetSize)
 		for n := int64(0); ; n++ {
 			if _, err := io.ReadFull(c.Out[0], packet); err != nil {
@@ -116,7 +116,7 @@ func (m *mixer) encodeAudio(ctx context.Context, out *frameio.Source, running fu
 			if err := out.WriteFrame(stamps.of(n).Load(), packet); err != nil {
 				return err
 			}
-			c.responded()
+			c.Responded()
 			running()
 		}
 	})

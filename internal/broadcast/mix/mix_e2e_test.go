@@ -80,8 +80,11 @@ func TestE2EStalledChildIsKilled(t *testing.T) {
 	// Without input, ffmpeg neither responds nor exits.
 	cmd := ffmpeg.Command{Outputs: 1, Args: append(audioInput(), "-f", "s16be", ffmpeg.OutputURL(0))}
 	err := s.runChild(t.Context(), cmd,
-		func(ctx context.Context, _ *child) error { <-ctx.Done(); return ctx.Err() },
-		func(c *child) error { _, err := c.Out[0].Read(make([]byte, 1)); return err })
+		func(ctx context.Context, _ *ffmpeg.Conversion) error { <-ctx.Done(); return ctx.Err() },
+		func(_ context.Context, c *ffmpeg.Conversion) error {
+			_, err := c.Out[0].Read(make([]byte, 1))
+			return err
+		})
 	if got := reasonOf(err); got != ReasonStalled || s.cfg.FFmpeg.Running() != 0 {
 		t.Errorf("got %v and %d processes, want a stall and none", err, s.cfg.FFmpeg.Running())
 	}

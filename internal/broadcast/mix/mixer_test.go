@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,28 +62,6 @@ func TestPaceSkipsToThePresent(t *testing.T) {
 			t.Errorf("got steps %v, %v, want %v", got, err, want)
 		}
 	})
-}
-
-func TestWatchdog(t *testing.T) {
-	for events, want := range map[string]bool{ // a write begins, it ends, output arrives
-		"[]": true, "[]o": false, "[o]": false, "[o": true, "[]o[]": true, "[o][]": true,
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var fired atomic.Bool
-			c := &child{timeout: stallTimeout, waiting: true, watchdog: time.AfterFunc(stallTimeout, func() { fired.Store(true) })}
-			for _, e := range events {
-				if e == 'o' {
-					c.responded()
-				} else {
-					c.setWriting(e == '[')
-				}
-			}
-			time.Sleep(time.Minute)
-			if fired.Load() != want {
-				t.Errorf("%s: got a stall %v, want %v", events, fired.Load(), want)
-			}
-		})
-	}
 }
 
 func TestMixOutlastsItsOwnership(t *testing.T) {

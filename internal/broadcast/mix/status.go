@@ -41,10 +41,7 @@ const (
 	ReasonFailed         Reason = "failed"
 )
 
-var (
-	errStalled     = errors.New("ffmpeg has stopped producing output")
-	errNotAdmitted = errors.New("the node does not admit the mix")
-)
+var errNotAdmitted = errors.New("the node does not admit the mix")
 
 // reasons lists each Reason with the error that causes it. The details are fixed, because
 // ffmpeg's own messages may name files and devices; they go to the log.
@@ -62,7 +59,7 @@ var reasons = []struct {
 	{ReasonTooManySources, nil, "A mix takes the nine publications that started first. Choose others with mix.sources."},
 	{ReasonNameTaken, sfu.ErrPublicationBusy, "A publisher has the name of the mix. Disconnect it, or change mix.name."},
 	{ReasonRoomFull, sfu.ErrTooMany, "The room has max_publications publications, and the mix would be one more."},
-	{ReasonStalled, errStalled, "ffmpeg stopped producing output and is being restarted."},
+	{ReasonStalled, ffmpeg.ErrStalled, "ffmpeg stopped producing output and is being restarted."},
 	{ReasonFailed, nil, "ffmpeg failed and is being restarted. The node's log has the cause."},
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 )
 
 const (
@@ -37,17 +37,11 @@ func (m *mixer) startTask(ctx context.Context, name string, try attempt) *task {
 		}
 		return changed
 	}
-	go func() {
-		defer close(t.done)
-		for failures := 1; ; failures++ {
-			began := time.Now()
-			err := try(ctx, func() { set(Running, "") })
-			if ctx.Err() != nil {
-				return
-			}
-			if t.condition().State == Running && time.Since(began) > lastRetry {
-				failures = 1
-			}
+	supervisor := ffmpeg.Supervisor{
+		MinBackoff: firstRetry, MaxBackoff: lastRetry,
+		Attempt:    func(ctx context.Context) error { return try(ctx, func() { set(Running, "") }) },
+		WasRunning: func() bool { return t.condition().State == Running },
+		Failed: func(err error) {
 			reason := reasonOf(err)
 			if reason.isFault() {
 				m.service.failures.Add(1)
@@ -55,10 +49,11 @@ func (m *mixer) startTask(ctx context.Context, name string, try attempt) *task {
 			if set(Unavailable, reason) {
 				m.log.Warn("a part of the mix is unavailable", "part", name, "reason", reason, "err", err)
 			}
-			if retry.Sleep(ctx, retry.Backoff(firstRetry, lastRetry, failures)) != nil {
-				return
-			}
-		}
+		},
+	}
+	go func() {
+		defer close(t.done)
+		supervisor.Run(ctx)
 	}()
 	return t
 }

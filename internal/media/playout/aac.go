@@ -2,16 +2,14 @@ package playout
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -27,16 +25,9 @@ const (
 	// aacOrigin leaves room for the encoder's delay: FLV has no negative times.
 	aacOrigin = 10 * time.Second
 	aacQueue  = 512 // frames in each direction
-	// aacStall is how long ffmpeg may produce nothing; its input never pauses. It gets longer
-	// for the first frame, because starting again would not help a busy node.
-	aacStartup                   = 20 * time.Second
-	aacStall                     = 5 * time.Second
+	// How long ffmpeg may produce nothing, at first and later.
+	aacStartup, aacStall         = 20 * time.Second, 5 * time.Second
 	aacMinBackoff, aacMaxBackoff = time.Second, 30 * time.Second
-)
-
-var (
-	errAACStalled  = errors.New("ffmpeg has stopped producing audio")
-	errAudioFormat = errors.New("the audio format has changed")
 )
 
 // aacInput is a frame for the encoder.
@@ -75,27 +66,18 @@ func (e *AACEncoder) Frames() <-chan AudioFrame { return e.out }
 
 // Run encodes until ctx ends.
 func (e *AACEncoder) Run(ctx context.Context) {
-	for failures := 0; ; {
-		began := time.Now()
-		err := e.encode(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		if errors.Is(err, errAudioFormat) {
-			continue
-		}
-		failures++
-		if time.Since(began) > aacMaxBackoff {
-			failures = 1
-		}
-		e.log.Warn("the audio is silent until its encoder has restarted", "encoder", e.name, "error", err)
-		if retry.Sleep(ctx, retry.Backoff(aacMinBackoff, aacMaxBackoff, failures)) != nil {
-			return
-		}
-		for len(e.in) > 0 { // silence has taken their place
-			<-e.in
-		}
-	}
+	ffmpeg.Supervisor{
+		MinBackoff: aacMinBackoff, MaxBackoff: aacMaxBackoff,
+		Attempt: e.encode,
+		Failed: func(err error) {
+			e.log.Warn("the audio is silent until its encoder has restarted", "encoder", e.name, "error", err)
+		},
+		AfterPause: func() {
+			for len(e.in) > 0 { // silence has taken their place
+				<-e.in
+			}
+		},
+	}.Run(ctx)
 }
 
 // encode runs one process and returns why it ended.
@@ -106,27 +88,17 @@ func (e *AACEncoder) encode(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
 	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), ffmpeg.OutputURL(0)))
-	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Inputs: 1, Outputs: 1})
-	if err != nil {
-		return err
-	}
-	watchdog := time.AfterFunc(aacStartup, func() { stop(errAACStalled) })
-	defer watchdog.Stop()
-	var wg sync.WaitGroup
-	wg.Go(func() { stop(e.feed(ctx, process, first)) })
-	wg.Go(func() { stop(e.collect(ctx, process, first.At, watchdog)) })
-	<-ctx.Done()
-	process.Kill()
-	wg.Wait()
-	return errors.Join(context.Cause(ctx), process.Wait())
+	cmd := ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Outputs: 1}
+	timeouts := ffmpeg.Timeouts{Startup: aacStartup, Stall: aacStall, Continuous: true}
+	write := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.feed(ctx, c, first) }
+	read := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.collect(ctx, c, first.At) }
+	return e.tool.Convert(ctx, cmd, timeouts, write, read)
 }
 
 // feed writes frames to ffmpeg, beginning with first.
-func (e *AACEncoder) feed(ctx context.Context, process *ffmpeg.Process, first aacInput) error {
-	w, err := frameio.NewMatroskaWriter(process.In[0], *first.track)
+func (e *AACEncoder) feed(ctx context.Context, to io.Writer, first aacInput) error {
+	w, err := frameio.NewMatroskaWriter(to, *first.track)
 	if err != nil {
 		return err
 	}
@@ -140,19 +112,19 @@ func (e *AACEncoder) feed(ctx context.Context, process *ffmpeg.Process, first aa
 			return ctx.Err()
 		}
 	}
-	return errAudioFormat
+	return ffmpeg.ErrInterrupted
 }
 
 // collect reads ffmpeg's frames. It counts samples, because FLV's times are rounded and
 // wrap. The first frame is the encoder's delay, and ends where the input began.
-func (e *AACEncoder) collect(ctx context.Context, process *ffmpeg.Process, start time.Duration, watchdog *time.Timer) error {
-	r := frameio.NewFLVReader(process.Out[0])
+func (e *AACEncoder) collect(ctx context.Context, c *ffmpeg.Conversion, start time.Duration) error {
+	r := frameio.NewFLVReader(c.Out[0])
 	for position := int64(-AACLength); ; position += AACLength {
 		p, err := r.Read()
 		if err != nil {
 			return fmt.Errorf("reading from ffmpeg: %w", err)
 		}
-		watchdog.Reset(aacStall)
+		c.Responded()
 		select {
 		case e.out <- AudioFrame{At: start + AudioTime(position), Duration: AudioTime(AACLength), Data: p.Data}:
 		case <-ctx.Done():
