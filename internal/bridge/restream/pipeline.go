@@ -53,7 +53,7 @@ type pipeline struct {
 func newPipeline(d *destination) *pipeline {
 	return &pipeline{
 		destination: d,
-		inputs:      inputs{account: d.remote.Account, frames: make(chan frame)},
+		inputs:      inputs{Inputs: playout.Inputs[input]{Account: d.remote.Account}, frames: make(chan frame)},
 		selector:    selector{transcoder: d.Transcoder, room: d.room, muxed: d.muxed},
 		interleaved: d.remote.Account.Part(memory.Queues),
 		failed:      make(chan error, 1),
@@ -61,7 +61,7 @@ func newPipeline(d *destination) *pipeline {
 	}
 }
 
-func (p *pipeline) now() time.Duration { return time.Since(p.inputs.epoch) }
+func (p *pipeline) now() time.Duration { return time.Since(p.inputs.Epoch) }
 
 // run returns why the stream has ended, when everything that it started has stopped.
 func (p *pipeline) run(ctx context.Context) error {
@@ -69,12 +69,12 @@ func (p *pipeline) run(ctx context.Context) error {
 	defer func() {
 		cancel()
 		p.selector.close()
-		p.inputs.wg.Wait()
+		p.inputs.Close()
 		p.wg.Wait()
 		p.interleaved.Close()
 	}()
 	p.hasAAC = p.muxed && p.canEncodeAAC(ctx)
-	p.inputs.epoch = time.Now().Add(-timelineStart)
+	p.inputs.Epoch = time.Now().Add(-timelineStart)
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	err := p.tick(ctx, p.now())
@@ -200,7 +200,7 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
 	default:
 		p.audio = nil
 	}
-	p.inputs.retain(p.audio, p.video.current, p.video.target)
+	p.inputs.Retain(func(in *input) bool { return in == p.audio || in == p.video.current || in == p.video.target })
 	return nil
 }
 

@@ -11,11 +11,6 @@ import (
 )
 
 const (
-	// A switch may begin at a cached keyframe of this age. The frames since then are shown in
-	// a rush, which is worth more if the picture would otherwise stand still.
-	lateSwitch, lateRecovery = 500 * time.Millisecond, 3 * time.Second
-	// maxSwitchWait is how long the old program continues while the new one has no keyframe.
-	maxSwitchWait = 10 * time.Second
 	// stalledAfter is the pause after which the old program is not worth continuing.
 	stalledAfter = 500 * time.Millisecond
 	// keyframeInterval is the age of a GOP at which a keyframe is requested.
@@ -54,7 +49,7 @@ func (v *videoTrack) aim(target *input, p *playout.Program, now time.Duration) {
 	case v.current == nil, v.current == target:
 	case !p.Offered[v.current.track], len(p.Sources) == 0, now-v.shown >= stalledAfter:
 		v.current = nil
-	case v.lagsBehind(p) && now-v.settled >= maxSwitchWait, !v.lagsBehind(p) && target == nil:
+	case v.lagsBehind(p) && now-v.settled >= playout.MaxSwitchWait, !v.lagsBehind(p) && target == nil:
 		v.current = nil
 	}
 }
@@ -68,9 +63,9 @@ func (v *videoTrack) lagsBehind(p *playout.Program) bool {
 func (v *videoTrack) take(f frame, now time.Duration) (bridge.Frame, bool) {
 	f.from.count++
 	f.from.reorders = f.from.reorders || f.reordered
-	late := lateSwitch
+	late := playout.LateSwitch
 	if v.muxed && v.current == nil && v.format != nil {
-		late = lateRecovery
+		late = playout.LateRecovery
 	}
 	if f.key && f.from == v.target && (f.from == v.current || now-f.arrived <= late) {
 		f.gap = f.gap || f.from != v.current

@@ -9,7 +9,7 @@
 //	muxer       cuts the videoQueues and the audioQueue into parts and segments
 //	window      stores those, renders the playlists and answers requests
 //
-// Package playout has the pacer and the encoder.
+// Package playout has the set of inputs, the pacer and the encoder.
 // The pacer, the muxer and its queues do no I/O and read no clock.
 //
 // # Timeline

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -33,7 +30,6 @@ type delivery struct {
 // input reads one track. Its fields belong to the packager's goroutine.
 type input struct {
 	track *sfu.Track
-	close func()
 
 	err       error         // why its frames are dropped
 	lastKey   time.Duration // 0 before the first
@@ -66,66 +62,30 @@ func (in *input) requestKeyframe(now time.Duration) {
 
 // inputs is the set of tracks being read.
 type inputs struct {
-	epoch      time.Time
+	playout.Inputs[input]
 	log        *slog.Logger
-	account    *memory.Account // for the deliveries
-	deliveries chan delivery
-	byTrack    map[*sfu.Track]*input
-	wg         sync.WaitGroup
+	deliveries chan delivery // Account is charged for them
 }
 
 // open returns the input of a track, and starts it if necessary.
 func (s *inputs) open(ctx context.Context, t *sfu.Track) *input {
-	if in := s.byTrack[t]; in != nil {
-		return in
+	in := s.Find(t)
+	if in == nil {
+		in = &input{track: t}
+		in.err = s.Add(ctx, t, in, s.read)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	in := &input{track: t, close: cancel}
-	s.byTrack[t] = in
-	r, err := frameio.Tap(t, s.account)
-	if err != nil {
-		in.err = err
-		return in
-	}
-	s.wg.Go(func() {
-		defer r.Close()
-		s.read(ctx, in, r)
-	})
 	return in
 }
 
-// retain stops the inputs for which used returns false.
-func (s *inputs) retain(used func(*input) bool) {
-	for t, in := range s.byTrack {
-		if !used(in) {
-			in.close()
-			delete(s.byTrack, t)
-		}
-	}
-}
-
-// close stops all inputs and waits for them.
-func (s *inputs) close() {
-	s.retain(func(*input) bool { return false })
-	s.wg.Wait()
-	s.account.Close()
-}
-
-// read delivers a track's frames until ctx ends.
-func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
-	var track, described *frames.Track
+// read delivers a track's frames until they end.
+func (s *inputs) read(ctx context.Context, in *input, source playout.Frames) {
+	var described *frames.Track
 	var current *format
 	var formatErr error
 	var rotation int
-	for ctx.Err() == nil {
-		f, err := r.Read(ctx)
-		if err != nil {
-			return
-		}
-		if f.Track != nil {
-			track = f.Track
-		}
-		d := delivery{from: in, frame: frame{at: playout.TimeOf(s.epoch, in.track, f.Time, track.Rate), tick: f.Time, arrived: f.Arrived.Sub(s.epoch), key: f.Key, data: f.Data}}
+	for at, f := range source {
+		track := f.Track
+		d := delivery{from: in, frame: frame{at: at, tick: f.Time, arrived: f.Arrived.Sub(s.Epoch), key: f.Key, data: f.Data}}
 		if track.Kind == "audio" {
 			d.audio = track
 		} else if f.Key && (track != described || f.Rotation != rotation) { // the format can change only at a keyframe
@@ -141,11 +101,11 @@ func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
 			}
 		}
 		d.format, d.err = current, formatErr
-		s.account.Add(int64(len(d.data)))
+		s.Account.Add(int64(len(d.data)))
 		select {
 		case s.deliveries <- d:
 		case <-ctx.Done():
-			s.account.Add(-int64(len(d.data)))
+			s.Account.Add(-int64(len(d.data)))
 		}
 	}
 }

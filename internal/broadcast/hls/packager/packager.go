@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -88,8 +89,8 @@ func Start(cfg Config) (*Packager, error) {
 		silence: silenceLog{total: cfg.Silence, log: cfg.Log},
 		queues:  account.Part(memory.HLS),
 		inputs: inputs{
-			epoch: m.window.epoch, log: cfg.Log, account: account.Part(memory.HLS),
-			deliveries: make(chan delivery, deliveryQueue), byTrack: make(map[*sfu.Track]*input),
+			Inputs: playout.Inputs[input]{Epoch: m.window.epoch, Account: account.Part(memory.HLS)},
+			log:    cfg.Log, deliveries: make(chan delivery, deliveryQueue),
 		},
 	}
 	ctx, cancel := context.WithCancelCause(context.Background()) //nolint:forbidigo // it outlives the request that starts it

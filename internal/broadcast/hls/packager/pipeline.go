@@ -60,14 +60,15 @@ type pipeline struct {
 	mismatch  time.Duration // since when the video has had an unusable codec; 0 if it has not
 }
 
-func (p *pipeline) now() time.Duration { return time.Since(p.inputs.epoch) }
+func (p *pipeline) now() time.Duration { return time.Since(p.inputs.Epoch) }
 
 // run packages until ctx or the stream ends, and returns why.
 func (p *pipeline) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		p.inputs.close()
+		p.inputs.Close()
+		p.inputs.Account.Close()
 		p.rungs.close()
 		p.follower.Close()
 		p.encoder.Wait()
@@ -84,7 +85,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ErrClosed
 		case d := <-p.inputs.deliveries:
-			p.inputs.account.Add(-int64(len(d.data)))
+			p.inputs.Account.Add(-int64(len(d.data)))
 			p.receive(d)
 		case f := <-p.encoded:
 			p.muxer.audio.push(f, p.now())
@@ -210,7 +211,7 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 	if err := errors.Join(p.assignVideo(ctx, now), p.assignAudio(ctx)); err != nil {
 		return err
 	}
-	p.inputs.retain(func(in *input) bool {
+	p.inputs.Retain(func(in *input) bool {
 		return in == p.audioInput || slices.ContainsFunc(p.slots, func(s *slot) bool { return in == s.current || in == s.target })
 	})
 	return nil

@@ -10,11 +10,6 @@ import (
 )
 
 const (
-	// A switch may begin at a cached keyframe whose frames are up to this late. They are
-	// shown in a rush, which is worth more if the picture would otherwise stand still.
-	lateSwitch, lateRecovery = 500 * time.Millisecond, 3 * time.Second
-	// maxSwitchWait is how long the old program continues while the new one has no keyframe.
-	maxSwitchWait = 10 * time.Second
 	// maxRungGap is how long a rung lists gaps before it shows another layer.
 	maxRungGap = 10 * time.Second
 	// rungOverlap is how long the rungs for a source's old size may outlast it.
@@ -108,7 +103,7 @@ func (s *slot) aim(target *input, p *program, now time.Duration) {
 	}
 	if s.current != nil && s.current != target {
 		otherProgram := s.session != p.Session
-		if !p.Offered[s.current.track] || otherProgram && (p.Muted || len(p.Sources) == 0 || now-s.since >= maxSwitchWait) {
+		if !p.Offered[s.current.track] || otherProgram && (p.Muted || len(p.Sources) == 0 || now-s.since >= playout.MaxSwitchWait) {
 			s.current = nil
 		}
 	}
@@ -119,12 +114,12 @@ func (s *slot) aim(target *input, p *program, now time.Duration) {
 // offer gives the slot a frame of any input. position is the start of the next part.
 func (s *slot) offer(d delivery, position, now time.Duration) {
 	if d.from == s.target && d.from != s.current && d.key {
-		late := lateRecovery
+		late := playout.LateRecovery
 		if s.current != nil && s.idle == 0 {
-			late = lateSwitch
+			late = playout.LateSwitch
 		}
 		// A keyframe that comes long after the switch is not from the cache: the track is late.
-		if d.at >= position-late || now-s.since > lateRecovery {
+		if d.at >= position-late || now-s.since > playout.LateRecovery {
 			s.current, s.session = s.target, s.wanted
 			s.splice(d.at)
 		}
