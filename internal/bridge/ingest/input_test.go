@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -67,7 +68,7 @@ func TestTimelineKeepsPauses(t *testing.T) {
 
 func accessUnit(nals ...[]byte) (b []byte) {
 	for _, nal := range nals {
-		b = appendNAL(b, nal)
+		b = nalu.Append(b, nal)
 	}
 	return b
 }

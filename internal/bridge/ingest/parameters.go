@@ -9,7 +9,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/av1"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/media/frameio"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
@@ -54,7 +54,7 @@ const (
 // classify follows table 7-1 of H.264 and of H.265.
 func classify(codec string, nal []byte) (nalType byte, role nalRole) {
 	if codec == frames.H264 {
-		nalType = nal[0] & 0x1f
+		nalType = byte(nalu.H264Type(nal))
 		switch {
 		case nalType == 0, nalType == 9, nalType == 12, nalType >= 24:
 			role = roleUnwanted
@@ -69,7 +69,7 @@ func classify(codec string, nal []byte) (nalType byte, role nalRole) {
 		}
 		return nalType, role
 	}
-	nalType = nal[0] >> 1 & 0x3f
+	nalType = byte(nalu.H265Type(nal))
 	switch {
 	case len(nal) < 2, nalType == 35, nalType == 38, nalType >= 48:
 		role = roleUnwanted
@@ -96,7 +96,7 @@ func (p *parameterSets) complete(f *bridge.Frame) error {
 }
 
 func (p *parameterSets) completeAccessUnit(f *bridge.Frame) error {
-	nals, err := frameio.SplitNALs(f.Data)
+	nals, err := nalu.Split(f.Data)
 	if err != nil {
 		return err
 	}
@@ -128,18 +128,14 @@ func (p *parameterSets) completeAccessUnit(f *bridge.Frame) error {
 		if p.due {
 			p.due = false
 			for _, s := range p.sets {
-				f.Data = appendNAL(f.Data, s.nal)
+				f.Data = nalu.Append(f.Data, s.nal)
 			}
 		}
 		for _, nal := range nals {
-			f.Data = appendNAL(f.Data, nal)
+			f.Data = nalu.Append(f.Data, nal)
 		}
 	}
 	return err
-}
-
-func appendNAL(b, nal []byte) []byte {
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(nal))), nal...)
 }
 
 func (p *parameterSets) remember(nalType byte, nal []byte) error {

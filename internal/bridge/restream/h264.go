@@ -2,9 +2,10 @@ package restream
 
 import (
 	"bytes"
-	"encoding/binary"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 )
 
 const (
@@ -15,16 +16,12 @@ const (
 	maxParameterSets = 32 + 256
 )
 
-func nalType(nal []byte) h264.NALUType { return h264.NALUType(nal[0] & 0x1f) }
-
 // parameterSets returns copies of a keyframe's SPS and PPS.
 func parameterSets(data []byte) (sets [][]byte) {
-	for len(data) > 4 && uint64(binary.BigEndian.Uint32(data)) <= uint64(len(data)-4) && len(sets) < maxParameterSets {
-		nal := data[4:][:binary.BigEndian.Uint32(data)]
-		if len(nal) > 0 && (nalType(nal) == h264.NALUTypeSPS || nalType(nal) == h264.NALUTypePPS) {
+	for nal, rest, ok := nalu.Cut(data); ok && len(sets) < maxParameterSets; nal, rest, ok = nalu.Cut(rest) {
+		if len(nal) > 0 && (nalu.H264Type(nal) == h264.NALUTypeSPS || nalu.H264Type(nal) == h264.NALUTypePPS) {
 			sets = append(sets, bytes.Clone(nal))
 		}
-		data = data[4+len(nal):]
 	}
 	return sets
 }
@@ -34,7 +31,7 @@ func reorderDepth(sets [][]byte) (depth int) {
 	for _, nal := range sets {
 		var sps h264.SPS
 		switch {
-		case nalType(nal) != h264.NALUTypeSPS || sps.Unmarshal(nal) != nil:
+		case nalu.H264Type(nal) != h264.NALUTypeSPS || sps.Unmarshal(nal) != nil:
 		case sps.ProfileIdc == baselineProfile || sps.PicOrderCntType == 2:
 			depth = 0
 		case sps.VUI != nil && sps.VUI.BitstreamRestriction != nil:

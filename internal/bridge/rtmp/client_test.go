@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -62,7 +63,7 @@ func writeAll(t *testing.T, w bridge.Writer, all ...bridge.Frame) {
 }
 
 func keyframe(sets [][]byte) []byte {
-	return appendNALUnit(appendNALUnit(appendNALUnit(nil, sets[0]), sets[1]), slices.Repeat(data("65"), 200<<10))
+	return nalu.Append(nalu.Append(nalu.Append(nil, sets[0]), sets[1]), slices.Repeat(data("65"), 200<<10))
 }
 
 func TestRoundTrip(t *testing.T) {

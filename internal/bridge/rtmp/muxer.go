@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -43,10 +44,10 @@ func (m *muxer) setVideo(f *bridge.Format) {
 	m.video, m.stale = f, true
 	var sets []byte
 	for _, set := range f.ParameterSets {
-		sets = appendNALUnit(sets, set)
+		sets = nalu.Append(sets, set)
 	}
 	const idrSlice = 0x65 // parameter sets take effect at a slice
-	m.describe(frames.Frame{Key: true, Data: appendNALUnit(sets, []byte{idrSlice})})
+	m.describe(frames.Frame{Key: true, Data: nalu.Append(sets, []byte{idrSlice})})
 }
 
 func (m *muxer) describe(f frames.Frame) {

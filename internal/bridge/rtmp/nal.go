@@ -2,16 +2,15 @@ package rtmp
 
 import (
 	"bytes"
-	"encoding/binary"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
 	maxParameterSets = 64
 	h265VPS, h265PPS = 32, 34
-	startCode        = "\x00\x00\x01"
 )
 
 // parseNALConfig reads an AVC or HEVC decoder configuration record (ISO/IEC 14496-15).
@@ -62,21 +61,14 @@ func normalizeNALUnits(data []byte, lengthSize int) (out []byte, err error) {
 		return data, nil
 	case !c.failed:
 		for c.rest = data; len(c.rest) > 0 && len(out) <= bridge.MaxFrameSize; {
-			out = appendNALUnit(out, c.prefixed(lengthSize))
+			out = nalu.Append(out, c.prefixed(lengthSize))
 		}
-	case bytes.HasPrefix(data, []byte(startCode)), bytes.HasPrefix(data, []byte("\x00"+startCode)): // Annex B
-		for nal := range bytes.SplitSeq(data, []byte(startCode)) {
-			out = appendNALUnit(out, bytes.TrimRight(nal, "\x00"))
+	case bytes.HasPrefix(data, []byte(nalu.StartCode)), bytes.HasPrefix(data, []byte("\x00"+nalu.StartCode)):
+		for nal := range nalu.AnnexB(data) {
+			out = nalu.Append(out, nal)
 		}
 	default:
 		return nil, malformed("a NAL unit is longer than its frame")
 	}
 	return out, nil
-}
-
-func appendNALUnit(b, nal []byte) []byte {
-	if len(nal) == 0 {
-		return b
-	}
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(nal))), nal...)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 )
 
 // summarize lists the frames, each new format before them, and any error but io.EOF.
@@ -202,7 +203,7 @@ func FuzzTags(f *testing.F) {
 
 // BenchmarkRead reads one second of video at 2.5 Mbit/s, in the chunks of OBS.
 func BenchmarkRead(b *testing.B) {
-	frame := message{kind: typeVideo, body: appendNALUnit(data("2701000000"), make([]byte, 10400))}
+	frame := message{kind: typeVideo, body: nalu.Append(data("2701000000"), make([]byte, 10400))}
 	second := slices.Repeat(appendChunks(nil, frame, clientChunkSize), 30)
 	s, r := publishing(wire(controlMessage(typeChunkSize, clientChunkSize)))
 	b.ReportAllocs()

@@ -2,7 +2,6 @@ package srt
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -72,14 +72,14 @@ func (m *muxer) mux(f bridge.Frame) (b []byte, err error) {
 func (m *muxer) writeVideo(f bridge.Frame) error {
 	var units [][]byte
 	for b := f.Data; len(b) > 0; {
-		if len(b) < 4 || binary.BigEndian.Uint32(b) > uint32(len(b)-4) {
+		unit, rest, ok := nalu.Cut(b)
+		if !ok {
 			return fmt.Errorf("%w: a NAL unit is truncated", bridge.ErrMalformed)
 		}
-		end := 4 + binary.BigEndian.Uint32(b)
-		if end > 4 {
-			units = append(units, b[4:end])
+		if len(unit) > 0 {
+			units = append(units, unit)
 		}
-		b = b[end:]
+		b = rest
 	}
 	if units == nil {
 		return nil

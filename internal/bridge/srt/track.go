@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -156,26 +157,22 @@ func (t *track) flush() {
 	}
 }
 
+// startCode begins a PES packet.
 const startCode = "\x00\x00\x01"
 
 // fromAnnexB returns the NAL units of b with length prefixes, except delimiters and filler data.
 func fromAnnexB(b []byte, h265 bool) (data []byte, key bool) {
 	data = make([]byte, 0, len(b)+16)
-	_, b, _ = bytes.Cut(b, []byte(startCode))
-	for unit := range bytes.SplitSeq(b, []byte(startCode)) {
-		unit = bytes.TrimRight(unit, "\x00")
-		if len(unit) == 0 {
-			continue
-		}
-		kind := unit[0] & 0x1f
+	for unit := range nalu.AnnexB(b) {
+		kind := nalu.H264Type(unit)
 		skip, randomAccess := kind == 9 || kind == 12, kind == 5
 		if h265 {
-			kind = unit[0] >> 1 & 0x3f
+			kind := nalu.H265Type(unit)
 			skip, randomAccess = kind == 35 || kind == 38, kind >= 16 && kind <= 21
 		}
 		key = key || randomAccess
 		if !skip {
-			data = append(binary.BigEndian.AppendUint32(data, uint32(len(unit))), unit...)
+			data = nalu.Append(data, unit)
 		}
 	}
 	return data, key

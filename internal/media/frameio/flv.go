@@ -7,9 +7,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 )
 
-// Values of the FLV specification 10.1, annex E, and of H.264 table 7-1.
+// Values of the FLV specification 10.1, annex E.
 const (
 	flvHeaderSize = 9
 	flvAudio      = 8 // tag types
@@ -18,10 +22,6 @@ const (
 	flvH264       = 7
 	flvConfig     = 0 // packet types
 	flvFrame      = 1
-
-	nalIDR       = 5
-	nalSPS       = 7
-	nalDelimiter = 9
 )
 
 // FLVReader reads an FLV stream with one track of H264 or AAC.
@@ -122,23 +122,23 @@ func (f *FLVReader) video(stamp uint32, b []byte) (Packet, error) {
 	}
 	offset := int32(uint24(b[2:])<<8) >> 8
 	p := Packet{Millis: f.unwrap(stamp) + int64(offset), Data: b[5:]}
-	nals, err := SplitNALs(p.Data)
+	nals, err := nalu.Split(p.Data)
 	if err != nil {
 		return Packet{}, err
 	}
-	has := func(kind byte) bool {
-		return slices.ContainsFunc(nals, func(nal []byte) bool { return nal[0]&0x1f == kind })
+	has := func(kind h264.NALUType) bool {
+		return slices.ContainsFunc(nals, func(nal []byte) bool { return nalu.H264Type(nal) == kind })
 	}
-	p.Key = has(nalIDR)
-	if !p.Key || has(nalSPS) {
+	p.Key = has(h264.NALUTypeIDR)
+	if !p.Key || has(h264.NALUTypeSPS) {
 		return p, nil
 	}
 	if f.sets == nil {
 		return Packet{}, errors.New("H264 keyframe without parameter sets")
 	}
 	at := 0
-	if size := int(binary.BigEndian.Uint32(p.Data)); size > 0 && p.Data[4]&0x1f == nalDelimiter {
-		at = 4 + size // the delimiter must stay first
+	if first, rest, _ := nalu.Cut(p.Data); len(first) > 0 && nalu.H264Type(first) == h264.NALUTypeAccessUnitDelimiter {
+		at = len(p.Data) - len(rest) // the delimiter must stay first
 	}
 	p.Data = slices.Concat(p.Data[:at], f.sets, p.Data[at:])
 	return p, nil

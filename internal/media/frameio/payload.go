@@ -10,6 +10,7 @@ import (
 	"github.com/pion/rtp/codecs"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -56,11 +57,11 @@ func (p *payloader) split(data []byte) error {
 	case len(data) == 0:
 		return errors.New("empty frame")
 	case p.is(webrtc.MimeTypeH264):
-		nals, err := SplitNALs(data)
+		nals, err := nalu.Split(data)
 		p.splitH264(nals)
 		return err
 	case p.is(webrtc.MimeTypeH265):
-		nals, err := SplitNALs(data)
+		nals, err := nalu.Split(data)
 		p.splitH265(nals)
 		return err
 	case p.is(webrtc.MimeTypeVP8):

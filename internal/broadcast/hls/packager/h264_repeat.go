@@ -1,11 +1,12 @@
 package packager
 
 import (
-	"encoding/binary"
 	"math/bits"
 
 	bitio "github.com/bluenviron/mediacommon/v2/pkg/bits"
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 )
 
 // repeatPPS is the ID of the picture parameter set of repeated pictures. Encoders count
@@ -57,16 +58,10 @@ func (r *h264Repeater) observe(f frame) {
 // firstSlice returns the NAL unit header and the first bytes of a frame's first slice.
 func firstSlice(data []byte) (header byte, slice []byte) {
 	const enough = 24
-	for len(data) > 4 {
-		size := int(binary.BigEndian.Uint32(data))
-		if size <= 0 || size > len(data)-4 {
-			break
-		}
-		nal := data[4 : 4+size]
-		if t := h264.NALUType(nal[0] & 0x1f); t == h264.NALUTypeIDR || t == h264.NALUTypeNonIDR {
+	for nal, rest, _ := nalu.Cut(data); len(nal) > 0; nal, rest, _ = nalu.Cut(rest) {
+		if t := nalu.H264Type(nal); t == h264.NALUTypeIDR || t == h264.NALUTypeNonIDR {
 			return nal[0], h264.EmulationPreventionRemove(nal[1:min(len(nal), enough)])
 		}
-		data = data[4+size:]
 	}
 	return 0, nil
 }
@@ -136,5 +131,5 @@ func (w *bitWriter) appendNAL(b []byte, header byte) []byte {
 		}
 		nal = append(nal, c)
 	}
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(nal))), nal...)
+	return nalu.Append(b, nal)
 }
