@@ -27,9 +27,9 @@ type budget struct {
 
 // charge is one log's share of the budget.
 type charge struct {
-	sender string // of the first event, if that was a message
-	payer  string // the sender or its address, or else the room
-	bytes  int    // guarded by both mutexes
+	sender string   // of the first event, if that was a message
+	payer  limitKey // the sender or its address, or else the room
+	bytes  int      // guarded by both mutexes
 }
 
 // reserve charges the log of an unknown room to a sender, unless it is charged already. The
@@ -39,8 +39,8 @@ func (b *budget) reserve(l *roomLog, sender string, isMessage bool) error {
 	if l.charge != nil {
 		return nil
 	}
-	address, _ := splitSender(sender)
-	c := &charge{payer: cmp.Or(address, sender, "\n"+l.room)}
+	address, person := splitSender(sender)
+	c := &charge{payer: cmp.Or(address, person, limitKey{roomKey, l.room})}
 	if isMessage {
 		c.sender = sender
 	}
@@ -64,7 +64,7 @@ func (b *budget) victim() (log *roomLog) {
 	if b.bytes < b.maxBytes {
 		return nil
 	}
-	payers := map[string]int{}
+	payers := map[limitKey]int{}
 	for _, c := range b.logs {
 		payers[c.payer] += c.bytes
 	}
@@ -94,7 +94,7 @@ func (h *Hub) reclaimBytes() {
 func (b *budget) surplus() (most []*roomLog) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	logs := map[string][]*roomLog{}
+	logs := map[limitKey][]*roomLog{}
 	for l, c := range b.logs {
 		logs[c.payer] = append(logs[c.payer], l)
 		if len(logs[c.payer]) > len(most) {

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"hash/maphash"
 	"strconv"
 )
@@ -14,13 +15,11 @@ var originSeed = maphash.MakeSeed()
 // originOf returns the Event.Origin of the rooms that a sender starts. It hides the address,
 // because a sink may store it.
 func originOf(sender string) string {
-	if address, _ := splitSender(sender); address != "" {
-		sender = address
-	}
 	if sender == "" {
 		return ""
 	}
-	return strconv.FormatUint(maphash.String(originSeed, sender), 36)
+	address, person := splitSender(sender)
+	return strconv.FormatUint(maphash.Comparable(originSeed, cmp.Or(address, person)), 36)
 }
 
 // updateOrigin is called after each event. One that a mere visitor cannot cause makes the room

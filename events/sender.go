@@ -20,18 +20,33 @@ const (
 	roomReserve = roomBurst * 3 / 4
 )
 
-// splitSender returns the parts of a Draft.Sender. address is empty if it has none.
-func splitSender(sender string) (address, person string) {
-	if address, person, found := strings.Cut(sender, "\n"); found {
-		return address + "\n", person // differs from the key of an anonymous sender at that address
+// limitKey names what a limit applies to. The zero value is a sender without limits.
+type limitKey struct {
+	kind keyKind
+	name string
+}
+
+// keyKind keeps equal names apart, such as an address and the anonymous sender at that address.
+type keyKind uint8
+
+const (
+	personKey keyKind = iota
+	addressKey
+	roomKey
+)
+
+// splitSender returns the keys of a Draft.Sender. address is zero if it has none.
+func splitSender(sender string) (address, person limitKey) {
+	if host, name, found := strings.Cut(sender, "\n"); found {
+		return limitKey{addressKey, host}, limitKey{personKey, name}
 	}
-	return "", sender
+	return limitKey{}, limitKey{personKey, sender}
 }
 
 // senderLimiter limits the rate of messages in a room. The log's mutex guards it.
 type senderLimiter struct {
 	all  *rate.Limiter
-	each map[string]*bucket
+	each map[limitKey]*bucket
 }
 
 // bucket is the token bucket of a sender or an address.
@@ -48,7 +63,7 @@ func (s *senderLimiter) allow(sender string, now time.Time) bool {
 	}
 	address, person := splitSender(sender)
 	if s.all.TokensAt(now) > roomReserve && s.each[person] != nil {
-		address = ""
+		address = limitKey{}
 	}
 	// An address at its limit gets no further buckets, and a person at its limit takes
 	// nothing from the address.
@@ -61,9 +76,9 @@ func (s *senderLimiter) allow(sender string, now time.Time) bool {
 	return s.take(person, senderRate, senderBurst, now) && s.take(address, addressRate, addressBurst, now) && s.all.AllowN(now, 1)
 }
 
-// take takes a token from the bucket of a key. The empty key has no limit.
-func (s *senderLimiter) take(key string, limit rate.Limit, burst int, now time.Time) bool {
-	if key == "" {
+// take takes a token from the bucket of a key. The zero key has no limit.
+func (s *senderLimiter) take(key limitKey, limit rate.Limit, burst int, now time.Time) bool {
+	if key == (limitKey{}) {
 		return true
 	}
 	b := s.each[key]
@@ -72,7 +87,7 @@ func (s *senderLimiter) take(key string, limit rate.Limit, burst int, now time.T
 			return false
 		}
 		if s.each == nil {
-			s.each = make(map[string]*bucket)
+			s.each = make(map[limitKey]*bucket)
 		}
 		b = &bucket{Limiter: rate.NewLimiter(limit, burst)}
 		s.each[key] = b

@@ -38,11 +38,11 @@ type claimTiming struct {
 	mu     sync.Mutex // guards the fields below and those of the tracks
 	tracks []*trackTiming
 	// Publisher's NTP clock: gateway time = (ntp - base) + offset.
-	base         uint64
-	offset       time.Duration
-	sampleCodecs time.Duration // when offset was measured
-	known        bool
-	late         bool // the last report was late by more than maxNTPStep
+	base    uint64
+	offset  time.Duration
+	sampled time.Duration // when offset was measured
+	known   bool
+	late    bool // the last report was late by more than maxNTPStep
 }
 
 // clockMapping pairs an RTP timestamp with a time.
@@ -169,12 +169,12 @@ func (t *trackTiming) senderReport(ntp uint64, timestamp uint32, arrived time.Ti
 func (g *claimTiming) sample(ntp uint64, at time.Duration) (sent time.Duration, ok bool) {
 	if !g.known {
 		g.base, g.known = ntp, true
-		g.offset, g.sampleCodecs = at, at
+		g.offset, g.sampled = at, at
 		return 0, true
 	}
 	sent = rtptime.Duration(int64(ntp-g.base), rtptime.NTPRate)
 	offset := at - sent
-	expected := g.offset + time.Duration(float64(at-g.sampleCodecs)*driftRate)
+	expected := g.offset + time.Duration(float64(at-g.sampled)*driftRate)
 	switch {
 	case offset-expected <= maxNTPStep:
 		g.offset = min(offset, expected)
@@ -184,7 +184,7 @@ func (g *claimTiming) sample(ntp uint64, at time.Duration) (sent time.Duration, 
 	default: // late twice in a row: the publisher's clock was set back
 		g.offset = offset
 	}
-	g.late, g.sampleCodecs = false, at
+	g.late, g.sampled = false, at
 	return sent, true
 }
 

@@ -163,13 +163,21 @@ func (m *media) prepare(t **track, codec string, at time.Duration) error {
 		m.zero = zero
 	}
 	if now.Sub(m.reported) >= time.Second {
-		// The SFU ignores the first report of a clock that has fallen behind.
-		for _, t := range []*track{m.audio, m.video, m.audio} {
-			t.report(now.Sub(m.zero), now)
-		}
+		m.report(now.Sub(m.zero), now)
 		m.reported, m.zero = now, time.Time{}
 	}
 	return nil
+}
+
+// report ties both tracks to the stream's clock, which shows at now.
+func (m *media) report(at time.Duration, now time.Time) {
+	// After a stall, the clock has been set back. The SFU believes that only from the second
+	// report on, because the network may have delayed one. Announce it first, or the tracks
+	// would be out of sync until the next reports.
+	m.audio.report(at, now)
+
+	m.video.report(at, now)
+	m.audio.report(at, now)
 }
 
 // refine adjusts the SFU's diagnosis for what is converted. Any goroutine may call it.

@@ -1,7 +1,6 @@
 package restream
 
 import (
-	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -19,17 +18,6 @@ const (
 	// failingAfter is how much audio in a row is replaced before that is reported.
 	failingAfter = 5 * time.Second
 )
-
-// rtpAudioFormat returns the format of a playout.Program's AudioCodec, or nil if WHIP cannot carry it.
-func rtpAudioFormat(codec string) *bridge.Format {
-	switch {
-	case strings.EqualFold(codec, frames.Opus):
-		return &bridge.Format{Codec: frames.Opus, Rate: playout.AudioRate, Channels: 2}
-	case codec == frames.PCMU, codec == frames.PCMA:
-		return &bridge.Format{Codec: codec, Rate: 8000, Channels: 1}
-	}
-	return nil
-}
 
 // aacTrack makes AAC in which each frame begins where the previous one ends. It is silent
 // without an input, because platforms refuse video that has no audio.

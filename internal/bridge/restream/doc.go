@@ -9,6 +9,6 @@
 //	interleaver  sorts the frames of both tracks
 //	sendQueue    holds them for the goroutine that writes, and drops what is too late
 //
-// WHIP needs neither aacTrack nor interleaver. The timeline is this node's clock, so it
-// continues across publishers, and no stage waits for the destination.
+// The aacTrack and the interleaver belong to muxedOutput; whipOutput needs neither. The timeline
+// is this node's clock, so it continues across publishers, and no stage waits for the destination.
 package restream

@@ -6,10 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/playout"
-	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
@@ -25,11 +23,32 @@ const (
 	timelineStart = time.Hour
 )
 
+// output is the part of a pipeline that depends on the protocol. Its methods that send may be
+// called only after start.
+type output interface {
+	// carriesAudio reports whether audio in a playout.Program's AudioCodec can be sent.
+	carriesAudio(codec string) bool
+	// mutedVideo returns the frame that starts a connection while the source is muted. A frame
+	// without data only gives the format and the time.
+	mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame
+	// start sets the audio format of a connection that is about to open. It returns the track
+	// that converts the audio, or nil.
+	start(ctx context.Context, c *connection, audioCodec string, now time.Duration) *aacTrack
+	sendVideo(f bridge.Frame)
+	// sendAudio sends a frame of a codec that the output carries.
+	sendAudio(f frame, now time.Duration) error
+	// fillPauses sends the silence and the black pictures that are due.
+	fillPauses(audioIdle, videoMuted bool, now time.Duration)
+	// close waits for the output's goroutines, which end with the context of start.
+	close()
+}
+
 // pipeline makes the stream of one connection. Only the goroutine of run uses it.
 type pipeline struct {
 	*destination
 	inputs   inputs
 	selector selector
+	output   output // set by run
 	wg       sync.WaitGroup
 	failed   chan error // the connection's result; capacity 1
 
@@ -39,15 +58,11 @@ type pipeline struct {
 	video    videoTrack
 	videoErr error // why the program's video cannot be sent
 
-	audio    *input        // may be nil
-	audioEnd time.Duration // for WHIP, the earliest time of the next packet
-	hasAAC   bool
-	aac      *aacTrack                 // nil before start, or without hasAAC
-	encoded  <-chan playout.AudioFrame // nil without aac
+	audio   *input                    // may be nil
+	aac     *aacTrack                 // nil unless the output converts the audio
+	encoded <-chan playout.AudioFrame // nil without aac
 
-	conn        *connection // nil before start
-	send        func(bridge.Frame)
-	interleaved *memory.Account // for the interleaver
+	conn *connection // nil before start
 }
 
 func newPipeline(d *destination) *pipeline {
@@ -55,7 +70,6 @@ func newPipeline(d *destination) *pipeline {
 		destination: d,
 		inputs:      inputs{Inputs: playout.Inputs[input]{Account: d.remote.Account}, frames: make(chan frame)},
 		selector:    selector{transcoder: d.Transcoder, room: d.room, muxed: d.muxed},
-		interleaved: d.remote.Account.Part(memory.Queues),
 		failed:      make(chan error, 1),
 		video:       videoTrack{muxed: d.muxed},
 	}
@@ -65,15 +79,19 @@ func (p *pipeline) now() time.Duration { return time.Since(p.inputs.Epoch) }
 
 // run returns why the stream has ended, when everything that it started has stopped.
 func (p *pipeline) run(ctx context.Context) error {
+	if p.muxed {
+		p.output = newMuxedOutput(ctx, p.destination, &p.video)
+	} else {
+		p.output = &whipOutput{video: &p.video}
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
 		p.selector.close()
 		p.inputs.Close()
 		p.wg.Wait()
-		p.interleaved.Close()
+		p.output.close()
 	}()
-	p.hasAAC = p.muxed && p.canEncodeAAC(ctx)
 	p.inputs.Epoch = time.Now().Add(-timelineStart)
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
@@ -115,17 +133,10 @@ func (p *pipeline) receive(ctx context.Context, f frame, now time.Duration) erro
 }
 
 func (p *pipeline) receiveAudio(f frame, now time.Duration) error {
-	switch {
-	case f.from != p.audio || p.conn == nil:
-	case p.aac != nil:
-		p.aac.push(f, now)
-	case p.conn.audio == nil || p.conn.audio.Codec != f.track.Codec:
-		return errTracksChanged
-	case f.at >= p.audioEnd:
-		p.audioEnd = f.at + max(f.track.Duration(f.data)/2, minStep)
-		p.send(bridge.Frame{Format: p.conn.audio, PTS: f.at, DTS: f.at, Key: true, Data: f.data})
+	if f.from != p.audio || p.conn == nil {
+		return nil
 	}
-	return nil
+	return p.output.sendAudio(f, now)
 }
 
 // sendVideo sends a frame. The first one starts the connection, so that the server need not
@@ -137,7 +148,7 @@ func (p *pipeline) sendVideo(ctx context.Context, f bridge.Frame) error {
 	if p.conn.video == nil || p.conn.video.Codec != f.Format.Codec {
 		return errTracksChanged
 	}
-	p.send(f)
+	p.output.sendVideo(f)
 	return nil
 }
 
@@ -160,14 +171,7 @@ func (p *pipeline) tick(ctx context.Context, now time.Duration) error {
 	if p.conn == nil {
 		return p.startWithoutPicture(ctx, now)
 	}
-	if p.aac != nil {
-		p.aac.pacer.Tick(now, p.audio == nil || p.program.AudioMuted)
-	}
-	if p.muxed && p.conn.video != nil {
-		if f, ok := p.video.black(p.program.Muted, p.hasAAC, now); ok {
-			p.send(f)
-		}
-	}
+	p.output.fillPauses(p.audio == nil || p.program.AudioMuted, p.program.Muted, now)
 	return nil
 }
 
@@ -204,9 +208,7 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
 	return nil
 }
 
-func (p *pipeline) carriesAudio() bool {
-	return p.hasAAC || !p.muxed && rtpAudioFormat(p.program.AudioCodec) != nil
-}
+func (p *pipeline) carriesAudio() bool { return p.output.carriesAudio(p.program.AudioCodec) }
 
 // startWithoutPicture starts the connection if no keyframe is to be expected. It returns an
 // error if the destination would lack the video, or get nothing.
@@ -215,16 +217,12 @@ func (p *pipeline) startWithoutPicture(ctx context.Context, now time.Duration) e
 	switch hasVideo := len(program.Sources) > 0; {
 	case hasVideo && !program.Muted:
 		return p.videoErr
-	case hasVideo && p.muxed:
-		f, _ := p.video.black(true, p.hasAAC, now) // the first one is always due
-		return p.sendVideo(ctx, f)
 	case hasVideo:
-		codec := program.Sources[0].Codec
-		if program.Sources[0].BFrames {
-			codec = frames.H264
+		f := p.output.mutedVideo(program.Sources[0], now)
+		p.start(ctx, f.Format, f.DTS)
+		if f.Data != nil {
+			p.output.sendVideo(f)
 		}
-		p.video.clock.pts = now
-		p.start(ctx, &bridge.Format{Video: true, Codec: codec}, now)
 	case program.Audio == nil, program.ExpectsVideo && now-timelineStart < trackWait:
 	case !p.carriesAudio():
 		return errAudioCodec
@@ -237,18 +235,9 @@ func (p *pipeline) startWithoutPicture(ctx context.Context, now time.Duration) e
 // start opens the connection. video may be nil.
 func (p *pipeline) start(ctx context.Context, video *bridge.Format, origin time.Duration) {
 	c := &connection{video: video, origin: origin, queue: newSendQueue(p.remote.Account)}
-	p.conn, p.send, p.audioEnd = c, c.queue.push, origin
-	switch {
-	case p.hasAAC:
-		if video != nil {
-			p.send = (&interleaver{send: c.queue.push, held: frameList{account: p.interleaved}}).push
-		}
-		encoder := playout.NewAACEncoder(p.FFmpeg, "destination audio", p.remote.Account, p.Log.With("room", p.room))
-		p.wg.Go(func() { encoder.Run(ctx) })
-		p.aac, p.encoded = newAACTrack(encoder, p.send, origin, p.now()), encoder.Frames()
-		c.audio = p.aac.format
-	case !p.muxed:
-		c.audio = rtpAudioFormat(p.program.AudioCodec)
+	p.conn, p.aac = c, p.output.start(ctx, c, p.program.AudioCodec, p.now())
+	if p.aac != nil {
+		p.encoded = p.aac.encoder.Frames()
 	}
 	p.wg.Go(func() { p.failed <- c.run(ctx, p.destination) })
 }

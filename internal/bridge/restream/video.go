@@ -84,7 +84,10 @@ func (v *videoTrack) black(muted, hasAudio bool, now time.Duration) (bridge.Fram
 	if !hasAudio && now-v.shown >= bridge.SilenceTimeout/2 {
 		v.current = nil
 	}
-	if v.current != nil || !muted && now-max(v.shown, v.aimed) < blankAfter && v.shown > v.blackened || now-v.blackened < blackInterval {
+	showsPicture := v.shown > v.blackened
+	keepsPicture := showsPicture && !muted && now-max(v.shown, v.aimed) < blankAfter
+	isDue := now-v.blackened >= blackInterval
+	if v.current != nil || keepsPicture || !isDue {
 		return bridge.Frame{}, false
 	}
 	v.blackened = now

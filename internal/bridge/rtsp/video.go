@@ -4,19 +4,24 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph264"
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h265"
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
+
+// firstSeq is the lowest Seq that an egress.Packet may have.
+const firstSeq = 1 << 16
 
 // video depacketizes the video codecs of WebRTC. After a loss it resumes at a keyframe.
 type video struct {
@@ -32,7 +37,7 @@ func newVideo(e encoding) depacketizer {
 	format := &bridge.Format{Video: true, Codec: e.name}
 	var encoded []string
 	for _, nal := range bitstream.Announced(bitstream.CodecOf("video/"+e.name), e.fmtp) {
-		nal = bytes.TrimPrefix(nal, []byte{0, 0, 0, 1})
+		nal = bytes.TrimPrefix(nal, []byte("\x00"+nalu.StartCode))
 		if len(nal) > 0 { // some cameras include the start code
 			format.ParameterSets = append(format.ParameterSets, nal)
 			encoded = append(encoded, base64.StdEncoding.EncodeToString(nal))
@@ -48,7 +53,7 @@ func newVideo(e encoding) depacketizer {
 	if err != nil {
 		return nil
 	}
-	return &video{format: format, assembler: assembler, seq: 1 << 16}
+	return &video{format: format, assembler: assembler, seq: firstSeq}
 }
 
 func (v *video) push(p *rtp.Packet, emit emitter) {
@@ -79,9 +84,14 @@ func (v *video) precedesPicture(payload []byte) bool {
 	case len(payload) == 0:
 		return false
 	case v.format.Codec == frames.H264:
-		return slices.Contains([]byte{6, 7, 8, 9}, payload[0]&0x1f)
+		t := nalu.H264Type(payload)
+		return t == h264.NALUTypeSPS || t == h264.NALUTypePPS || t == h264.NALUTypeAccessUnitDelimiter || t == h264.NALUTypeSEI
+	case v.format.Codec == frames.H265:
+		t := nalu.H265Type(payload)
+		isSet := t == h265.NALUType_VPS_NUT || t == h265.NALUType_SPS_NUT || t == h265.NALUType_PPS_NUT
+		return isSet || t == h265.NALUType_AUD_NUT || t == h265.NALUType_PREFIX_SEI_NUT
 	}
-	return v.format.Codec == frames.H265 && slices.Contains([]byte{32, 33, 34, 35, 39}, payload[0]>>1&0x3f)
+	return false
 }
 
 // split returns the payload or, for H264, the NAL units that it completes. Some cameras send

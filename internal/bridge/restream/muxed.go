@@ -1,0 +1,74 @@
+package restream
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/playout"
+)
+
+// muxedOutput is the output for a container, as in RTMP and SRT. It converts the audio to AAC,
+// fills the pauses of both tracks, and interleaves them.
+type muxedOutput struct {
+	*destination
+	video       *videoTrack
+	hasAAC      bool
+	interleaved *memory.Account // for the interleaver
+	encoder     sync.WaitGroup
+
+	conn *connection
+	send func(bridge.Frame)
+	aac  *aacTrack // nil without hasAAC
+}
+
+func newMuxedOutput(ctx context.Context, d *destination, video *videoTrack) *muxedOutput {
+	return &muxedOutput{destination: d, video: video, hasAAC: d.canEncodeAAC(ctx), interleaved: d.remote.Account.Part(memory.Queues)}
+}
+
+func (o *muxedOutput) carriesAudio(string) bool { return o.hasAAC }
+
+func (o *muxedOutput) mutedVideo(_ *playout.Layer, now time.Duration) bridge.Frame {
+	f, _ := o.video.black(true, o.hasAAC, now) // the first one is always due
+	return f
+}
+
+func (o *muxedOutput) start(ctx context.Context, c *connection, _ string, now time.Duration) *aacTrack {
+	o.conn, o.send = c, c.queue.push
+	if !o.hasAAC {
+		return nil
+	}
+	if c.video != nil {
+		o.send = (&interleaver{send: c.queue.push, held: frameList{account: o.interleaved}}).push
+	}
+	encoder := playout.NewAACEncoder(o.FFmpeg, "destination audio", o.remote.Account, o.Log.With("room", o.room))
+	o.encoder.Go(func() { encoder.Run(ctx) })
+	o.aac = newAACTrack(encoder, o.send, c.origin, now)
+	c.audio = o.aac.format
+	return o.aac
+}
+
+func (o *muxedOutput) sendVideo(f bridge.Frame) { o.send(f) }
+
+func (o *muxedOutput) sendAudio(f frame, now time.Duration) error {
+	o.aac.push(f, now)
+	return nil
+}
+
+func (o *muxedOutput) fillPauses(audioIdle, videoMuted bool, now time.Duration) {
+	if o.aac != nil {
+		o.aac.pacer.Tick(now, audioIdle)
+	}
+	if o.conn.video != nil {
+		if f, ok := o.video.black(videoMuted, o.hasAAC, now); ok {
+			o.send(f)
+		}
+	}
+}
+
+func (o *muxedOutput) close() {
+	o.encoder.Wait()
+	o.interleaved.Close()
+}
