@@ -15,6 +15,7 @@ import (
 	"github.com/julienschmidt/httprouter"
 
 	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/inflight"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -219,10 +220,9 @@ func (s *Server) observe(r *Request, route *Route, res result) {
 		log, message = s.cfg.Log.Error, "request failed"
 	}
 	room, err := r.Room(), res.err
-	// Without valid credentials, the name may be an invite, or a token that only the auth webhook knows.
+	// Without valid credentials, the name may be a token that only the auth webhook knows.
 	refused := res.status == http.StatusUnauthorized || res.problem == "too-many-failures"
-	anonymous := r.Credentials.Token == "" && s.cfg.Access.Enabled()
-	if refused || anonymous || !name.Valid(room) || s.cfg.Access.IsSecret(r.Context(), room, r.Credentials.Token) {
+	if refused || access.ResemblesInvite(room) || !name.Valid(room) || s.cfg.Access.IsSecret(r.Context(), room, r.Credentials.Token) {
 		room, err = s.hideUnknownRoom(room, err)
 	}
 	log(message, "request", res.id, "method", r.Method, "route", route.Path, "room", room,

@@ -12,6 +12,12 @@ const minEmbeddedToken = 16
 // streamKeySyntax matches a stream key within other text, also one that has lost a few characters.
 var streamKeySyntax = regexp.MustCompile(StreamKeyPrefix + `.+_[A-Z2-7]{16}`)
 
+// inviteSyntax matches the end of an invite's secret, which a client's own names can have too.
+var inviteSyntax = regexp.MustCompile(`\.[A-Z2-7]{26}$`)
+
+// ResemblesInvite reports whether a name may be the secret of an invite, and is better not logged.
+func ResemblesInvite(name string) bool { return inviteSyntax.MatchString(name) }
+
 // IsSecret reports whether a name that a client has sent is a stream key, a static key, or the
 // client's own token. Viewers, webhooks and the log get names, so such a one must be refused.
 func (a *Authority) IsSecret(ctx context.Context, name, token string) bool {

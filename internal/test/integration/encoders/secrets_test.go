@@ -63,6 +63,7 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 
 		invite := fixture.Room{T: t, Node: n}.Invite("{}").Secret
 		n.Do(t, "GET", "/play/"+invite, nil, "")
+		n.Do(t, "POST", "/whep/"+invite, append(fixture.BearerOf(fixture.Room{T: t, Node: n}.Guest("eve")), "Content-Type", "application/sdp"), sdp)
 
 		allow, _ := dial.ParseAllow([]string{"127.0.0.1"})
 		dialer := dial.New(dial.Config{Allow: allow, Env: sim.ClientEnv(t)})
