@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
@@ -132,9 +131,9 @@ type streamConn struct {
 	from      netip.AddrPort
 	idle      time.Duration // read timeout while there is no allocation
 	allocated func() bool
-	entry     *pending.Entry  // nil unless the listener awaits an admission
-	account   *memory.Account // for the queue
-	in        []byte          // bytes read but not yet parsed
+	entry     *pending.Entry // nil unless the listener awaits an admission
+	memory    pending.Charge
+	in        []byte // bytes read but not yet parsed
 	buffer    [4096]byte
 	deadline  time.Time // the current read deadline
 
@@ -165,8 +164,7 @@ const (
 
 func newStreamConn(c net.Conn, idle time.Duration) *streamConn {
 	sc := &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, entry: pending.Of(c), wake: make(chan struct{}, 1)}
-	sc.account = sc.entry.OpenAccount()
-	sc.account.OnEnd(func() { _ = sc.closeRaw() }) // the reader gets an error and calls Close
+	sc.memory = sc.entry.Charge(streamSize, func() { _ = sc.closeRaw() }) // the reader gets an error and calls Close
 	return sc
 }
 
@@ -238,7 +236,7 @@ func (sc *streamConn) fill() error {
 func (sc *streamConn) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	limit := min(maxPending, max(sc.account.Allowance(), minPending))
+	limit := min(maxPending, max(sc.memory.Allowance(), minPending))
 	if size := int64(len(sc.pending) + len(b)); sc.closing || size > limit || size > maxUnadmitted && sc.entry.IsPending() {
 		return false
 	}
@@ -248,12 +246,8 @@ func (sc *streamConn) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
 	return true
 }
 
-// charge updates the account, unless the entry still counts the connection. sc.mu must be held.
-func (sc *streamConn) charge() {
-	if !sc.entry.IsPending() {
-		sc.account.SetRounded(streamSize + cap(sc.pending) + sc.spare)
-	}
-}
+// charge updates the queue's account. sc.mu must be held.
+func (sc *streamConn) charge() { sc.memory.SetQueue(cap(sc.pending) + sc.spare) }
 
 // wakeWriter signals writeLoop. sc.mu must be held, and the connection must not be
 // closed.
@@ -280,7 +274,7 @@ func (sc *streamConn) writeLoop() {
 		if err != nil || closing {
 			_ = sc.closeRaw() // the reader gets an error and closes wake
 		}
-		if cap(out) > minPending {
+		if int64(cap(out)) > min(minPending, sc.memory.Allowance()) {
 			out = nil
 			sc.mu.Lock()
 			sc.spare = 0
@@ -325,7 +319,7 @@ func (sc *streamConn) Close() error {
 		close(sc.wake)
 	}
 	sc.mu.Unlock()
-	sc.account.Close()
+	sc.memory.Close()
 	return sc.closeRaw()
 }
 

@@ -117,7 +117,7 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
 		return false
 	}
-	if sc, ok := pc.transport.(*streamConn); ok && sc.account.Check() != nil {
+	if sc, ok := pc.transport.(*streamConn); ok && sc.memory.Check() != nil {
 		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
 		return false
 	}
@@ -164,7 +164,7 @@ func (g generator) AllocatePacketConn(string, int) (net.PacketConn, net.Addr, er
 	pc.allocations[a.client] = a
 	pc.mu.Unlock()
 	if sc, ok := pc.transport.(*streamConn); ok {
-		sc.entry.Admit()
+		sc.memory.Admit()
 	}
 	return a, a.LocalAddr(), nil
 }

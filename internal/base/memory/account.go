@@ -112,9 +112,7 @@ func (a *Account) Ended() (ended bool) {
 
 // IsFull reports whether admitted work exceeds the limit, which lasts until ended work has freed its
 // memory. It takes no lock.
-func (a *Account) IsFull() bool {
-	return a != nil && a.ledger.load()-a.ledger.unadmitted.Load() > a.ledger.limit.Load()
-}
+func (a *Account) IsFull() bool { return a != nil && a.ledger.isFull() }
 
 // Check returns ErrShort if new work of the account's owner is to be refused.
 func (a *Account) Check() (err error) {

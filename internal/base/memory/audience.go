@@ -1,21 +1,19 @@
 package memory
 
+import "slices"
+
 // An audience is the clients of one credential, or all anonymous ones. It may hold less than the
 // largest caller and still be what fills the ledger, so it has limits of its own once it holds a tenth.
 
-// audienceOf returns the credential that names an owner's audience, and false unless the owner is a client.
-func audienceOf(o Owner) (credential string, ok bool) {
-	return o.Holder.Credential, o.Holder.Subnet.IsValid()
-}
+// minLagging is the bytes of a client's queues beyond which it is not keeping up.
+const minLagging = 64 << 10
 
-// sumAudiences returns the bytes of each audience for some uses. Ledger.mu is held.
-func sumAudiences(entries []entry, uses ...Use) map[string]int64 {
+// sumAudiences returns the bytes that each audience holds for a use, by credential. Ledger.mu is held.
+func sumAudiences(entries []entry, use Use) map[string]int64 {
 	sums := map[string]int64{}
 	for _, e := range entries {
-		if credential, ok := audienceOf(e.owner); ok {
-			for _, use := range uses {
-				sums[credential] += e.sum(use)
-			}
+		if h := e.owner.Holder; h.Subnet.IsValid() {
+			sums[h.Credential] += e.sum(use)
 		}
 	}
 	return sums
@@ -23,18 +21,20 @@ func sumAudiences(entries []entry, uses ...Use) map[string]int64 {
 
 // inLargeAudience reports whether an owner's audience holds a tenth of the limit, according to sums.
 func (l *Ledger) inLargeAudience(o Owner, sums map[string]int64) bool {
-	credential, ok := audienceOf(o)
-	return ok && sums[credential] > l.limit.Load()/10
+	return o.Holder.Subnet.IsValid() && sums[o.Holder.Credential] > l.limit.Load()/10
 }
 
-// laggingQueues returns the queues of the audiences whose queues take a tenth of the limit, without
-// those of the largest caller. l.mu is held.
-func (l *Ledger) laggingQueues(entries []entry, largest caller) (queues []*Account) {
-	sums := sumAudiences(entries, Queues)
+// lagging returns the clients that do not keep up, where their queues take a tenth of the limit for
+// one audience. It leaves out those of the largest caller. l.mu is held.
+func (l *Ledger) lagging(entries []entry, largest caller) []entry {
+	slow := slices.DeleteFunc(slices.Clone(entries), func(e entry) bool { return e.sum(Queues) <= minLagging || largest.includes(e.owner) })
+	sums := sumAudiences(slow, Queues)
+	return slices.DeleteFunc(slow, func(e entry) bool { return !l.inLargeAudience(e.owner, sums) })
+}
+
+// queuesOf returns the accounts and parts of entries that count queues. Ledger.mu is held.
+func queuesOf(entries []entry) (queues []*Account) {
 	for _, e := range entries {
-		if !l.inLargeAudience(e.owner, sums) || largest.includes(e.owner) {
-			continue
-		}
 		for p := range e.withParts() {
 			if p.use == Queues {
 				queues = append(queues, p)

@@ -50,6 +50,11 @@ func (l *Ledger) Run(ctx context.Context) {
 // memory is not short, and the room of the largest account that gives way.
 func (l *Ledger) balance() (pause time.Duration, room string) {
 	l.mu.Lock()
+	if !l.isFull() {
+		l.fullSince = time.Time{}
+	} else if l.fullSince.IsZero() {
+		l.fullSince = time.Now()
+	}
 	if !l.isShort() {
 		l.wakeAt.Store(l.shortAt())
 		l.mu.Unlock()
@@ -60,7 +65,7 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	if len(held) > 0 {
 		room = slices.MaxFunc(held, byLoad).owner.Room
 	}
-	shrinking := l.laggingQueues(entries, l.largest)
+	shrinking := queuesOf(l.lagging(entries, l.largest))
 	for _, e := range held {
 		shrinking = slices.AppendSeq(shrinking, e.withParts())
 	}
@@ -74,7 +79,7 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 		shrink()
 	}
 	for l.load() > l.limit.Load() {
-		if !l.endLargest(l.excess) {
+		if !l.end(l.overLimit) {
 			break
 		}
 	}
@@ -119,7 +124,7 @@ func (l *Ledger) httpAccounts() (accounts []*Account) {
 
 // rank sets l.largest and returns its accounts. It reorders entries. l.mu is held.
 func (l *Ledger) rank(entries []entry) (held []entry) {
-	l.audiences = sumAudiences(entries, Sessions, Queues)
+	l.audiences = sumAudiences(entries, Sessions)
 	l.largest, held = largestCaller(entries)
 	l.ranked = time.Now()
 	if l.load() <= l.shortAt() && l.isTooSmallToBlame(l.largest) {
@@ -185,77 +190,5 @@ func (l *Ledger) recover() {
 			delete(l.limited, a)
 		}
 		a.allowance.Store(allowance)
-	}
-}
-
-// excess returns by how much the entries exceed the limit, as far as the largest caller answers for
-// that. No admitted work ends for clients that have not been admitted, which have limits of their
-// own, or for the queues that another audience is about to drop. l.mu is held.
-func (l *Ledger) excess(entries []entry, largest caller) int64 {
-	excess := -l.limit.Load()
-	admitted := false
-	for _, e := range entries {
-		excess += e.load
-		admitted = admitted || e.use.isAdmitted() && largest.includes(e.owner)
-	}
-	if admitted {
-		excess -= l.unadmitted.Load()
-	}
-	for _, queue := range l.laggingQueues(entries, largest) {
-		excess -= max(0, queue.Size()-queue.Allowance())
-	}
-	return excess
-}
-
-// endLargest ends the largest accounts of the largest caller, until they add up to the bytes that
-// goal returns or to a quarter of the caller. It reports whether it has ended any.
-func (l *Ledger) endLargest(goal func(entries []entry, largest caller) int64) bool {
-	l.mu.Lock()
-	entries := slices.DeleteFunc(l.entries(), func(e entry) bool { return e.ended })
-	largest, held := largestCaller(slices.Clone(entries))
-	slices.SortFunc(held, func(a, b entry) int { return byLoad(b, a) })
-	var ends []func()
-	var room string
-	for left := min(goal(entries, largest), largest.load/4+1); left > 0 && len(held) > 0; held = held[1:] {
-		e := held[0]
-		for p := range e.withParts() {
-			if p.onEnd != nil {
-				ends, e.ended = append(ends, p.onEnd), true
-			}
-		}
-		if e.ended {
-			left, room = left-e.load, cmp.Or(room, e.owner.Room)
-			l.ended++
-		}
-	}
-	l.mu.Unlock()
-	if len(ends) == 0 {
-		return false
-	}
-	l.cfg.Log.Warn("memory is used up: ending work of the caller that holds the most", "room", room, "caller_bytes", largest.load, "limit", l.limit.Load())
-	for _, end := range ends {
-		end()
-	}
-	return true
-}
-
-// measure is the last resort against memory that no account explains. The largest caller gives
-// way as if the ledger were short, and loses sessions if the pressure stays critical.
-func (l *Ledger) measure() {
-	if l.cfg.Measure == nil {
-		return
-	}
-	pressure := l.cfg.Measure()
-	l.mu.Lock()
-	lasting := l.pressure == Critical && pressure == Critical
-	l.pressure = pressure
-	l.mu.Unlock()
-	if lasting {
-		l.endLargest(func(_ []entry, largest caller) int64 {
-			if l.isTooSmallToBlame(largest) {
-				return 0
-			}
-			return largest.load
-		})
 	}
 }

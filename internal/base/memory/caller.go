@@ -32,7 +32,11 @@ func (o Owner) group(kind groupKind) (g group, known bool) {
 		g.subnet = h.Subnet
 	case byCredential:
 		g.name = h.Credential
-		if g.name == "" && !h.Subnet.IsValid() { // the room stands in for an unknown caller
+		switch {
+		case g.name != "":
+		case h.Subnet.IsValid():
+			g.name = "\x00\x00anonymous"
+		default: // the room stands in for an unknown caller
 			g.name = "\x00\x00room/" + o.Room
 		}
 	case byIdentity:

@@ -77,8 +77,9 @@ type Ledger struct {
 	limited   map[*Account]struct{}            // accounts and parts with an allowance
 	pressure  Pressure
 	largest   caller           // when memory was last short
-	audiences map[string]int64 // their bytes for Sessions and Queues then
+	audiences map[string]int64 // their bytes for Sessions then
 	ranked    time.Time        // when largest was found
+	fullSince time.Time        // when admitted work began to exceed the limit; zero while it does not
 	refused   uint64
 	ended     uint64
 }
@@ -115,6 +116,9 @@ func (l *Ledger) weigh(processes int64) int64 { return processes * l.processWeig
 
 // load returns the weighted sum of all accounts.
 func (l *Ledger) load() int64 { return l.heap.Load() + l.weigh(l.processes.Load()) }
+
+// isFull reports whether admitted work exceeds the limit.
+func (l *Ledger) isFull() bool { return l.load()-l.unadmitted.Load() > l.limit.Load() }
 
 // shortAt returns the load beyond which memory is short. The rest is kept for other callers.
 func (l *Ledger) shortAt() int64 { return l.limit.Load() / 5 * 4 }

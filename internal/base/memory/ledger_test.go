@@ -115,6 +115,7 @@ func TestManySmallSessionsCountTogether(t *testing.T) {
 	honest := owner(1, "camera", "camera", "lobby")
 	for name, nth := range map[string]func(n string, i int) Owner{
 		"anonymous":                  func(n string, _ int) Owner { return owner(2, "", "", n) },
+		"anonymous from anywhere":    func(n string, i int) Owner { return owner(2+i, "", "", n) },
 		"guest with many joins":      func(n string, i int) Owner { return owner(2+i, "password", n, "lobby") },
 		"tenant with many rooms":     func(n string, _ int) Owner { return Owner{fairshare.Holder{Credential: "tenant"}, n} },
 		"behind the same proxy":      func(n string, _ int) Owner { return owner(1, "key", n, n) },
@@ -230,6 +231,20 @@ func TestLaggingAudienceShrinksBeforeOthersEnd(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestQueuesThatDoNotShrinkEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLedger(t, nil)
+		cameras := hold(l, Owner{fairshare.Holder{Credential: "admin"}, "cameras"}, Sessions, 70*mib)
+		for i := range 40 {
+			hold(l, owner(i, "", "", "show"), Sessions, 1).Part(Queues).Set(mib)
+		}
+		time.Sleep(2 * tickInterval)
+		if u := l.Usage(0); u.Ratio > 1 || cameras.Ended() {
+			t.Errorf("got %.2f of the limit in use and ended=%t, want at most 1 with the cameras kept", u.Ratio, cameras.Ended())
+		}
+	})
 }
 
 func TestRoomOutputsCountForTheirPublisher(t *testing.T) {

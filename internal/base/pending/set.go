@@ -249,17 +249,6 @@ func (e *Entry) Admit() {
 	}
 }
 
-// OpenAccount returns an account of the client's address, for a connection that has buffers of its
-// own besides those of a session. The caller closes it.
-func (e *Entry) OpenAccount() *memory.Account {
-	if e == nil {
-		return nil
-	}
-	e.set.mu.Lock()
-	defer e.set.mu.Unlock()
-	return e.set.ledger.Open(memory.Owner{Holder: fairshare.Holder{Subnet: e.subnet}}, memory.Queues)
-}
-
 // Remove stops counting a connection that has been closed.
 func (e *Entry) Remove() { e.remove() }
 

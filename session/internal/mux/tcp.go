@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
@@ -38,10 +37,9 @@ const (
 // tcpConn is one ICE-TCP connection (RFC 6544), which carries framed datagrams. A
 // dedicated goroutine writes the send queue, so that a slow peer blocks no sender.
 type tcpConn struct {
-	conn    net.Conn
-	wake    chan struct{} // capacity 1
-	entry   *pending.Entry
-	account *memory.Account
+	conn   net.Conn
+	wake   chan struct{} // capacity 1
+	memory pending.Charge
 
 	mu     sync.Mutex // guards queue, spare, since and ending
 	queue  []byte     // framed datagrams
@@ -56,7 +54,7 @@ type tcpConn struct {
 func (c *tcpConn) WriteDatagram(b []byte) bool {
 	now := time.Now()
 	c.mu.Lock()
-	limit := min(tcpQueue, max(c.account.Allowance(), tcpKeyframe))
+	limit := min(tcpQueue, max(c.memory.Allowance(), tcpKeyframe))
 	full := int64(len(c.queue)+frameHeader+len(b)) > limit || len(c.queue) > tcpKeyframe && now.Sub(c.since) > tcpMaxDelay
 	if c.ending || full || len(b) > MaxDatagram {
 		c.mu.Unlock()
@@ -76,12 +74,8 @@ func (c *tcpConn) WriteDatagram(b []byte) bool {
 	return true
 }
 
-// charge updates the account, unless the entry still counts the connection. c.mu is held.
-func (c *tcpConn) charge() {
-	if !c.entry.IsPending() {
-		c.account.SetRounded(tcpConnSize + cap(c.queue) + c.spare)
-	}
-}
+// charge updates the queue's account. c.mu is held.
+func (c *tcpConn) charge() { c.memory.SetQueue(cap(c.queue) + c.spare) }
 
 func (c *tcpConn) signal() {
 	select {
@@ -134,7 +128,7 @@ func (c *tcpConn) write() {
 		if ending {
 			return
 		}
-		if cap(out) > tcpKeyframe { // do not keep a large buffer between keyframes
+		if int64(cap(out)) > min(tcpKeyframe, c.memory.Allowance()) { // do not keep a large buffer between keyframes
 			out = nil
 			c.mu.Lock()
 			c.spare = 0
@@ -144,9 +138,9 @@ func (c *tcpConn) write() {
 	}
 }
 
-// read passes datagrams to p until the connection ends. It calls onBound, possibly
-// repeatedly, once p belongs to a session. That must happen within limit.
-func (c *tcpConn) read(p *Path, onBound func(), limit time.Duration) error {
+// read passes datagrams to p until the connection ends. It admits the client once p
+// belongs to a session. That must happen within limit.
+func (c *tcpConn) read(p *Path, limit time.Duration) error {
 	if err := c.conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
 		return err
 	}
@@ -160,7 +154,10 @@ func (c *tcpConn) read(p *Path, onBound func(), limit time.Duration) error {
 		p.Receive(b)
 		// Setting a deadline for every packet would cost more than reading it.
 		if now := time.Now(); p.Bound() && now.Sub(extended) > time.Second {
-			onBound()
+			if err := c.memory.Check(); err != nil {
+				return err
+			}
+			c.memory.Admit()
 			extended = now
 			if err := c.conn.SetReadDeadline(now.Add(idleTimeout)); err != nil {
 				return err
@@ -274,10 +271,9 @@ func (t *TCPServer) Serve(c net.Conn) {
 	if !pending.Of(c).IsPending() {
 		c = t.unbound.Track(c, nil)
 	}
-	entry := pending.Of(c)
-	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1), entry: entry, account: entry.OpenAccount()}
-	defer conn.account.Close()
-	conn.account.OnEnd(conn.end)
+	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1)}
+	conn.memory = pending.Of(c).Charge(tcpConnSize, conn.end)
+	defer conn.memory.Close()
 	if !peer.IsValid() || !t.add(conn) {
 		_ = c.Close() // nothing was sent yet
 		return
@@ -286,7 +282,7 @@ func (t *TCPServer) Serve(c net.Conn) {
 	var writing sync.WaitGroup
 	writing.Go(conn.write)
 	path := OpenPath(t.mux, &PathConfig{Peer: peer, Transport: TransportTCP, Writer: conn, Ended: conn.end})
-	err := conn.read(path, entry.Admit, t.UnboundTimeout)
+	err := conn.read(path, t.UnboundTimeout)
 	path.Close()
 	conn.end()
 	writing.Wait()
