@@ -71,15 +71,6 @@ func (h *history) forget(old func(*binding) bool) {
 	}
 }
 
-// invalidate disables retransmission from all bindings of src.
-func (h *history) invalidate(src Source) {
-	for _, s := range h.segments {
-		if s.from.source == src {
-			s.from.invalid = true
-		}
-	}
-}
-
 // windowSize is the number of recent indexes that an indexWindow tracks.
 const windowSize = 2048
 

@@ -247,6 +247,9 @@ func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
 		}
 		return
 	}
+	if p.Arrived.UnixNano() > l.from.lastArrival {
+		return // not the packet that was sent: its source has restarted its sequence numbers
+	}
 	if w := s.addedMarkers; w != nil && w.high-l.index < windowSize && w.has(l.index) {
 		var marked Packet
 		p.CopyTo(&marked)

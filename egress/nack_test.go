@@ -347,7 +347,7 @@ func TestNACKAfterSameSourceIsBoundAgain(t *testing.T) {
 	}
 }
 
-// The source may also be bound again while a NACK is being handled.
+// The source may also restart while a NACK is being handled.
 func TestNACKWhileSameSourceIsBoundAgain(t *testing.T) {
 	v, client, src, first := startPlaying(t, videoFormat, 3)
 	s := v.Stream("video")
@@ -358,6 +358,7 @@ func TestNACKWhileSameSourceIsBoundAgain(t *testing.T) {
 		t.Fatal("the packet is not found")
 	}
 	s.Bind(src, videoFormat, nil)
+	src.key(base+1, 0, "fresh")
 	v.resend(videoSSRC, []lookup{lost}, time.Now())
 	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams, want none", len(got))

@@ -66,10 +66,3 @@ func (s *Stream) isReplay(p *Packet) bool {
 	from, seq, ok := s.past.source(s.next - 1)
 	return ok && from.source == s.current.source && p.Seq <= seq
 }
-
-// repeatedBy reports whether a backlog of src starts at the keyframe that b sent last. The source
-// has then kept its sequence numbers, so the packets of b can still be retransmitted. b may be nil.
-func (b *binding) repeatedBy(src Source, backlog []*Packet) bool {
-	return b != nil && b.source == src && b.open && len(backlog) > 0 &&
-		backlog[0].Timestamp == b.keyTS && backlog[0].Seq <= b.newest
-}

@@ -153,27 +153,41 @@ func TestReplayLeavesNoTimestampDebt(t *testing.T) {
 	})
 }
 
-// A receiver that delivers packets in order cannot use the replay until earlier gaps are filled.
+// A receiver that delivers packets in order cannot use a new binding until earlier gaps are filled.
 func TestRetransmissionAcrossAReplay(t *testing.T) {
 	for name, tc := range map[string]struct {
-		restarted bool
+		bindAgain func(s *Stream, src *track)
 		want      int
 	}{
-		"same keyframe":              {want: 1},
-		"restarted sequence numbers": {restarted: true},
+		"same keyframe": {want: 1, bindAgain: func(s *Stream, src *track) {
+			s.Bind(src, videoFormat, []*Packet{src.Packet(base), src.Packet(base + 1)})
+		}},
+		"another keyframe": {want: 1, bindAgain: func(s *Stream, src *track) {
+			s.Bind(src, videoFormat, []*Packet{src.key(base+2, 9000, "k")})
+		}},
+		"layer switch and back": {want: 1, bindAgain: func(s *Stream, src *track) {
+			other := newTrack(90000)
+			s.Join(other, videoFormat, []*Packet{other.key(base, 9000, "k")})
+			s.Join(src, videoFormat, []*Packet{src.key(base+3, 12000, "k")})
+		}},
+		"unmute": {want: 1, bindAgain: func(s *Stream, src *track) {
+			s.Hold()
+			src.packet(base+2, 9000, "muted")
+			s.Bind(src, videoFormat, nil)
+			s.Write(src.key(base+3, 12000, "k"))
+		}},
+		"restarted sequence numbers": {want: 0, bindAgain: func(s *Stream, src *track) {
+			s.Bind(src, videoFormat, []*Packet{src.key(base, 9000, "k"), src.packet(base+1, 12000, "other")})
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, v, client := start(t, gcm, defaultStreams())
 				s, src := v.Stream("video"), newTrack(90000)
-				backlog := []*Packet{src.key(base, 3000, "k"), src.packet(base+1, 6000, "lost")}
-				s.Bind(src, videoFormat, backlog)
+				s.Bind(src, videoFormat, []*Packet{src.key(base, 3000, "k"), src.packet(base+1, 6000, "lost")})
 				time.Sleep(paceTick)
 				lost := client.takeRTP(videoSSRC)[1]
-				if tc.restarted {
-					backlog = []*Packet{src.key(base, 9000, "k"), src.packet(base+1, 12000, "other")}
-				}
-				s.Bind(src, videoFormat, backlog)
+				tc.bindAgain(s, src)
 				time.Sleep(2 * paceTick)
 				client.take()
 				client.nack(v, videoSSRC, lost.SequenceNumber)
@@ -185,6 +199,10 @@ func TestRetransmissionAcrossAReplay(t *testing.T) {
 					if string(p.Payload[2:]) != "lost" || p.Timestamp != lost.Timestamp {
 						t.Errorf("got %q at %d, want the lost packet at %d", p.Payload[2:], p.Timestamp, lost.Timestamp)
 					}
+				}
+				client.nack(v, videoSSRC, lost.SequenceNumber+1)
+				if got := client.takeRTP(videoRTX); len(got) != 1 || string(got[0].Payload[2:]) != "k" {
+					t.Errorf("got %q for the next number, want the keyframe that followed", payloads(got))
 				}
 			})
 		})

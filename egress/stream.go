@@ -47,14 +47,13 @@ type binding struct {
 	first   uint64       // its sequence number
 	newest  uint64       // highest sequence number seen
 	offset  uint32       // outgoing minus incoming timestamp
-	keyTS   uint32       // incoming timestamp of the keyframe sent last
 	overlap overlap      // frames that get a larger offset
 	shift   pictureShift // offset for picture IDs
 	times   sourceTimes
 	ended   time.Time // zero while bound
-	// invalid disables retransmission from this binding. It is set when the same source
-	// is bound again and may have restarted its sequence numbers, and by Forsake.
-	invalid bool
+	// lastArrival is the latest Packet.Arrived of the packets sent, in Unix nanoseconds.
+	lastArrival int64
+	invalid     bool // Forsake has disabled retransmission from this binding
 }
 
 // maxGap is the largest jump in sequence numbers that is passed on as loss; a larger
@@ -161,9 +160,6 @@ func (s *Stream) bind(src Source, f Format, backlog []*Packet, request bool) {
 		return
 	}
 	s.flushQueue(out, now)
-	if !s.current.repeatedBy(src, backlog) {
-		s.past.invalidate(src)
-	}
 	s.endBinding()
 	s.current = b
 	s.setFlow(v.shard.scheduler.join(src, s.kind))
@@ -360,8 +356,8 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	}
 	if p.Key { // its parameter sets may have gone ahead
 		s.keyStart = max(s.keyStart, min(s.frameStart, index))
-		b.keyTS = p.Timestamp
 	}
+	b.lastArrival = max(b.lastArrival, p.Arrived.UnixNano())
 	s.sent = true
 	s.packets++
 	s.octets += uint32(len(p.Payload))
