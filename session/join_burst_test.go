@@ -52,11 +52,11 @@ func (w *watcher) send() {
 	})
 }
 
-// joinBurst connects the given number of viewers and returns the peak numbers of running
-// and waiting handshakes.
-func joinBurst(t *testing.T, table *session.Table, joining int, every time.Duration) (peak session.HandshakeStats) {
+// joinBurst connects the given number of viewers. It returns the peak numbers of running
+// and waiting handshakes, and the duration of the longest.
+func joinBurst(t *testing.T, table *session.Table, joining int, every time.Duration) (peak session.HandshakeStats, longest time.Duration) {
 	t.Helper()
-	handshakeErr := make(chan error, joining)
+	handshakeErr, took := make(chan error, joining), make(chan time.Duration, joining)
 	sample := func() {
 		now := table.Stats().Handshakes
 		peak.UnderWay, peak.Waiting = max(peak.UnderWay, now.UnderWay), max(peak.Waiting, now.Waiting)
@@ -65,7 +65,11 @@ func joinBurst(t *testing.T, table *session.Table, joining int, every time.Durat
 	for i := range joining {
 		r := openRaw(t, table)
 		r.check(checkOption{nominate: true})
-		go func() { handshakeErr <- r.handshake(r.cert) }()
+		checked := time.Now()
+		go func() {
+			handshakeErr <- r.handshake(r.cert)
+			took <- time.Since(checked)
+		}()
 		sample()
 		time.Sleep(time.Until(begin.Add(time.Duration(i+1) * every))) // paces the joins
 	}
@@ -74,18 +78,25 @@ func joinBurst(t *testing.T, table *session.Table, joining int, every time.Durat
 		if err := <-handshakeErr; err != nil {
 			t.Error(err)
 		}
+		longest = max(longest, <-took)
 	}
-	return peak
+	return peak, longest
 }
 
 // During a burst of joins, existing viewers lose no packets, every new viewer connects,
 // and the running handshakes stay within the limit.
 func TestJoinBurst(t *testing.T) { //nolint:paralleltest // the burst needs the whole machine
+	checkJoinBurst(t)
+}
+
+// checkJoinBurst implements TestJoinBurst, and returns the duration of the longest handshake.
+func checkJoinBurst(t *testing.T) time.Duration {
+	t.Helper()
 	joining, watching, every := burstSize()
 	const slots = 16
 	table := newTable(t, nil)
 	table.SetLimits(slots, time.Hour, 0)
-	table.SetHandshakeTimeout(testwait.Limit(10 * time.Second))
+	table.SetHandshakeTimeout(testwait.HangGuard)
 	var watchers []*watcher
 	for range watching {
 		w := &watcher{rawViewer: openRaw(t, table), source: &source{}}
@@ -115,7 +126,7 @@ func TestJoinBurst(t *testing.T) { //nolint:paralleltest // the burst needs the 
 	})
 	testwait.Eventually(t, "the watchers receive media", func() bool { return watchers[watching-1].got.Load() > 0 })
 
-	peak := joinBurst(t, table, joining, every)
+	peak, longest := joinBurst(t, table, joining, every)
 	close(over)
 	sending.Wait()
 	if peak.UnderWay > slots {
@@ -134,4 +145,5 @@ func TestJoinBurst(t *testing.T) { //nolint:paralleltest // the burst needs the 
 	}
 	t.Logf("%d joined while %d watched on %d processors: peak of %d running and %d waiting; longest gap between packets: %v",
 		joining, watching, runtime.GOMAXPROCS(0), peak.UnderWay, peak.Waiting, worst)
+	return longest
 }
