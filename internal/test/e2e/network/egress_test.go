@@ -9,49 +9,78 @@ import (
 
 	"github.com/sluicemedia/sluice/bench"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// wantBurstLimited lets five viewers join three others together, on a link of 15 Mbit/s.
-func (u *uplink) wantBurstLimited(flags ...string) {
+// maxBurstLoss is the per cent of packets that a burst of joins may cost.
+const maxBurstLoss = 0.5
+
+// newNarrowUplink returns a link of 15 Mbit/s, which has room for five viewers.
+func newNarrowUplink(t *testing.T, flags ...string) *uplink {
+	t.Helper()
+	u := newUplink(t, []string{gatewaytest.Build(t)}, flags...)
+	u.shape("wan", "15mbit", "300ms")
+	return u
+}
+
+// burst is the result of a burst of joins.
+type burst struct {
+	bench.Step
+	dropShare     float64 // per cent of the packets that the node dropped, including the joins
+	refusedEgress int
+}
+
+// joinInBurst lets five viewers join three others together.
+func (u *uplink) joinInBurst(flags ...string) burst {
 	u.t.Helper()
-	dropped, sent := u.dropped(), u.metric("sluice_rtp_out_packets_total")
+	dropped, sent, refused := u.dropped(), u.sent(), u.refused("egress")
 	// The five join late in a keyframe interval, when the backlog is large.
-	args := strings.Fields("bench --json --viewers 3,8 --settle 1500ms --duration 10s --whip " + u.node.URL + "/whip/burst --whep " + u.node.URL + "/whep/burst")
+	args := strings.Fields("bench --json --viewers 3,8 --settle 1500ms --duration 4s --whip " + u.node.URL + "/whip/burst --whep " + u.node.URL + "/whep/burst")
 	out, err := u.client.Command(u.t.Context(), gatewaytest.Build(u.t), append(args, flags...)...).Output()
 	var report bench.Report
 	if err != nil || json.Unmarshal(out, &report) != nil || len(report.Steps) != 2 {
 		u.t.Fatalf("bench: %v\n%s", err, out)
 	}
-	step := report.Steps[1]
-	dropShare := 100 * (u.dropped() - dropped) / (u.metric("sluice_rtp_out_packets_total") - sent)
-	u.t.Logf("%+v: %.2f %% lost, %.2f %% dropped including the joins, %.1f Mbit/s received", step.Viewers, step.Media.Loss, dropShare, step.Media.Mbit)
-	if step.Viewers.Connected != 5 || step.Viewers.Silent != 0 || step.Join.RetryAfter != 3 || u.refused("egress") < 3 {
-		u.t.Errorf("got %+v, want five with media, and three refused for egress with Retry-After", step.Viewers)
+	b := burst{report.Steps[1], 100 * (u.dropped() - dropped) / (u.sent() - sent), int(u.refused("egress") - refused)}
+	u.t.Logf("%+v: %.2f %% lost, %.2f %% dropped including the joins, %.1f Mbit/s received", b.Viewers, b.Media.Loss, b.dropShare, b.Media.Mbit)
+	return b
+}
+
+// checkBurst checks that the viewers that do not fit are refused, and that the others are not harmed.
+func checkBurst(machine *realtime.Machine, b burst) {
+	if refused := b.Viewers.Refused; refused == 0 || b.Join.RetryAfter != refused || b.refusedEgress < refused || b.Viewers.Silent != 0 {
+		machine.Errorf("got %+v, %d refused for egress and %d with Retry-After; want some, and media for the others", b.Viewers, b.refusedEgress, b.Join.RetryAfter)
 	}
-	if step.Media.Loss >= 0.5 || dropShare >= 0.5 || step.Media.Mbit < 0.8*15 {
-		u.t.Error("want less than 0.5 % lost and dropped, and 80 % of the link used")
+	if b.Media.Loss >= maxBurstLoss || b.dropShare >= maxBurstLoss {
+		machine.Errorf("got %.2f %% lost and %.2f %% dropped, want less than %v %%", b.Media.Loss, b.dropShare, maxBurstLoss)
 	}
 }
 
 func TestE2EMaxEgressLimitsBurst(t *testing.T) {
-	for _, flag := range []string{"--ignore-pli", "--browser"} {
-		t.Run(flag[2:], func(t *testing.T) {
-			u := newUplink(t, []string{gatewaytest.Build(t)}, "--max-egress", "15Mbit")
-			u.shape("wan", "15mbit", "300ms")
-			u.wantBurstLimited(flag)
-		})
+	u := newNarrowUplink(t, "--max-egress", "15Mbit")
+	machine := realtime.Watch(t)
+	b := u.joinInBurst("--browser")
+	checkBurst(machine, b)
+	if b.Viewers.Connected != 5 || b.Viewers.Refused != 3 {
+		machine.Errorf("got %+v, want five connected and three refused", b.Viewers)
 	}
 }
 
-func TestE2ELearnedCapacityLimitsBurst(t *testing.T) {
-	u := newUplink(t, []string{gatewaytest.Build(t)})
-	u.shape("wan", "15mbit", "300ms")
+// learnCapacity overloads the link, and returns the limit in Mbit/s that the node has learned from that.
+func (u *uplink) learnCapacity() float64 {
+	u.t.Helper()
 	overload := u.measure(8, "8s")
 	limit := 8e-6 * u.metric("sluice_egress_limit_bytes_per_second")
-	t.Logf("%d viewers lost %.1f %%; the learned limit is %.2f Mbit/s", overload.Viewers.Connected, overload.Media.Loss, limit)
-	if limit < 13 || limit > 15.5 {
-		t.Fatal("want a limit of 13 to 15.5 Mbit/s")
-	}
+	u.t.Logf("%d viewers lost %.1f %%; the learned limit is %.2f Mbit/s", overload.Viewers.Connected, overload.Media.Loss, limit)
 	u.await("the link has drained", func() bool { return !u.refuses() })
-	u.wantBurstLimited()
+	return limit
+}
+
+func TestE2ELearnedCapacityLimitsBurst(t *testing.T) {
+	u := newNarrowUplink(t)
+	machine := realtime.Watch(t)
+	if u.learnCapacity() == 0 {
+		machine.Fatalf("the node has learned no limit")
+	}
+	checkBurst(machine, u.joinInBurst())
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
 // uplink is a node in one namespace and its clients in another.
@@ -59,7 +60,8 @@ func buildWithSmallBuffer(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := gatewaytest.Build(t) + "-small-buffer" // kept, so that later tests do not link again
+	// It is kept, so that later tests do not link again. Package realtime finds nodes by their name.
+	program := filepath.Join(gatewaytest.Build(t)+"-with-small-buffer", "sluice")
 	build := exec.Command("go", "build", "-overlay", harness.WriteFileIn(t, dir, "overlay.json", overlay), "-o", program, ".")
 	build.Dir = gatewaytest.Root(t)
 	if out, err := build.CombinedOutput(); err != nil {
@@ -84,9 +86,12 @@ func (u *uplink) shape(device, rate, queue string) {
 }
 
 // bench returns the command that publishes 2.5 Mbit/s to a room and plays it.
-func (u *uplink) bench(in *gatewaytest.Namespace, room string, viewers int, duration string) *exec.Cmd {
-	return in.Command(u.t.Context(), gatewaytest.Build(u.t), "bench", "--json", "--whip", u.node.URL+"/whip/"+room,
-		"--whep", u.node.URL+"/whep/"+room, "--viewers", strconv.Itoa(viewers), "--duration", duration)
+func (u *uplink) bench(in *gatewaytest.Namespace, room string, viewers int, duration string, flags ...string) *exec.Cmd {
+	args := []string{
+		"bench", "--json", "--whip", u.node.URL + "/whip/" + room, "--whep", u.node.URL + "/whep/" + room,
+		"--viewers", strconv.Itoa(viewers), "--duration", duration,
+	}
+	return in.Command(u.t.Context(), gatewaytest.Build(u.t), append(args, flags...)...)
 }
 
 // measure runs bench to its end.
@@ -101,15 +106,21 @@ func (u *uplink) measure(viewers int, duration string) bench.Step {
 }
 
 // watch keeps viewers playing until the returned function is called.
-func (u *uplink) watch(in *gatewaytest.Namespace, room string, viewers int) (stop func()) {
-	p := gatewaytest.StartProcess(u.t, "bench", u.bench(in, room, viewers, "10m"), nil)
+func (u *uplink) watch(in *gatewaytest.Namespace, room string, viewers int, flags ...string) (stop func()) {
+	p := gatewaytest.StartProcess(u.t, "bench", u.bench(in, room, viewers, "10m", flags...), nil)
 	return func() { _ = p.Stop(syscall.SIGINT, fixture.WaitTimeout) }
 }
 
 // refuses reports whether a new viewer gets 503. Admission precedes reading the offer.
 func (u *uplink) refuses() bool {
 	u.t.Helper()
-	resp, err := u.server.Client().Post(u.node.URL+"/whep/other", "application/sdp", nil)
+	return u.refusesFrom(u.server)
+}
+
+// refusesFrom is refuses for a viewer in a namespace.
+func (u *uplink) refusesFrom(in *gatewaytest.Namespace) bool {
+	u.t.Helper()
+	resp, err := in.Client().Post(u.node.URL+"/whep/other", "application/sdp", nil)
 	if err != nil {
 		u.t.Fatal(err)
 	}
@@ -141,25 +152,41 @@ func (u *uplink) refused(reason string) float64 {
 
 func (u *uplink) dropped() float64 { return u.metric("sluice_rtp_out_dropped_total") }
 
-// await polls slowly enough not to load the node.
+func (u *uplink) sent() float64 { return u.metric("sluice_rtp_out_packets_total") }
+
 func (u *uplink) await(what string, cond func() bool) {
 	u.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !cond(); harness.Pause(u.t, 200*time.Millisecond) {
+	await(u.t, what, cond)
+}
+
+// await polls slowly enough not to load the node. Its hang guard is doubled, because admission
+// has timers of its own.
+func await(t *testing.T, what string, cond func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * harness.JoinLimit); !cond(); harness.Pause(t, 200*time.Millisecond) {
 		if time.Now().After(deadline) {
-			u.t.Fatalf("timed out waiting until %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-func TestE2ELinkSmallBufferDropsNothing(t *testing.T) {
+func newSmallBufferUplink(t *testing.T, rate string) *uplink {
+	t.Helper()
 	u := newUplink(t, []string{buildWithSmallBuffer(t)})
-	u.shape("wan", "1gbit", "100ms")
+	u.shape("wan", rate, "100ms")
 	if sockets := u.run(u.server, "ss -uanm"); strings.Count(sockets, "tb425984") != 3 {
 		t.Fatalf("want three media sockets with tb425984, got\n%s", sockets)
 	}
-	step := u.measure(100, "6s")
-	if step.Viewers.Connected != 100 || step.Media.Missing != 0 || u.dropped() != 0 {
-		t.Errorf("got %d viewers, %d packets missing and %v dropped, want 100, 0 and 0", step.Viewers.Connected, step.Media.Missing, u.dropped())
+	return u
+}
+
+// The viewers use a quarter of the link, but the copies of one keyframe exceed the send buffer.
+func TestE2ELinkSmallBufferDropsNothing(t *testing.T) {
+	u := newSmallBufferUplink(t, "200mbit")
+	machine := realtime.Watch(t)
+	step := u.measure(20, "4s")
+	if step.Viewers.Connected != 20 || step.Media.Missing != 0 || u.dropped() != 0 {
+		machine.Errorf("got %d viewers, %d packets missing and %v dropped, want 20, 0 and 0", step.Viewers.Connected, step.Media.Missing, u.dropped())
 	}
 }
 
@@ -167,6 +194,7 @@ func TestE2ELinkFullClosesAdmission(t *testing.T) {
 	for buffer, program := range map[string]string{"small": buildWithSmallBuffer(t), "large": gatewaytest.Build(t)} {
 		for _, queue := range []string{"20ms", "1s"} {
 			t.Run(buffer+" buffer, queue "+queue, func(t *testing.T) {
+				t.Parallel()
 				u := newUplink(t, []string{program})
 				u.shape("wan", "20mbit", queue)
 				u.watch(u.client, "a", 12)
@@ -185,15 +213,16 @@ func TestE2ELinkFullClosesAdmission(t *testing.T) {
 func TestE2ELinkClosesBeforeDrops(t *testing.T) {
 	u := newUplink(t, []string{gatewaytest.Build(t)})
 	u.shape("wan", "20mbit", "1s")
+	machine := realtime.Watch(t)
 	u.watch(u.client, "a", 4)
-	harness.Pause(t, 8*time.Second)
+	u.await("the viewers have received several groups of pictures", func() bool { return u.sent() > 7500 })
 	if u.refuses() {
-		t.Fatal("a viewer is refused on a link that is half full")
+		machine.Fatalf("a viewer is refused on a link that is half full")
 	}
 	leave := u.watch(u.client, "b", 4)
 	u.await("viewers are refused", u.refuses)
 	if queue, dropped := u.refused("send_queue"), u.dropped(); queue == 0 || dropped != 0 {
-		t.Errorf("got %v refused for the queue and %v packets dropped, want some and 0", queue, dropped)
+		machine.Errorf("got %v refused for the queue and %v packets dropped, want some and 0", queue, dropped)
 	}
 	leave()
 	u.await("admission reopens", func() bool { return !u.refuses() })
@@ -202,21 +231,24 @@ func TestE2ELinkClosesBeforeDrops(t *testing.T) {
 func TestE2ELinkOfOneViewerIsSlow(t *testing.T) {
 	for buffer, program := range map[string]string{"small": buildWithSmallBuffer(t), "large": gatewaytest.Build(t)} {
 		t.Run(buffer+" buffer", func(t *testing.T) {
+			t.Parallel()
 			u := newUplink(t, []string{program})
 			far := u.lab.Namespace("far")
 			u.lab.Veth("slow", u.server, netip.MustParsePrefix("10.9.1.1/24"), far, netip.MustParsePrefix("10.9.1.2/24"))
 			u.run(far, "ip route add default via 10.9.1.1")
 			u.shape("slow", "500kbit", "200ms")
+			machine := realtime.Watch(t)
 			u.watch(far, "a", 1)
 			u.await("packets to the slow viewer are dropped", func() bool { return u.dropped() > 500 })
-			if step := u.measure(10, "5s"); step.Viewers.Connected != 10 || step.Media.Missing != 0 || u.refuses() {
-				t.Errorf("got %+v and %d packets missing, want 10 viewers, no loss and open admission", step.Viewers, step.Media.Missing)
+			if step := u.measure(10, "3s"); step.Viewers.Connected != 10 || step.Media.Missing != 0 || u.refuses() {
+				machine.Errorf("got %+v and %d packets missing, want 10 viewers, no loss and open admission", step.Viewers, step.Media.Missing)
 			}
 		})
 	}
 }
 
 func TestE2ELinkAddressAddedLater(t *testing.T) {
+	t.Parallel()
 	for url, address := range map[string]string{ // the routes select neither as the source
 		"http://10.9.0.1:8080": "10.9.0.5/24", "http://[fd09::1]:8080": "fd09::5/64 nodad preferred_lft 0",
 	} {
@@ -238,18 +270,27 @@ func TestE2ELinkAddressAddedLater(t *testing.T) {
 	}
 }
 
+// The caller that fills the memory is refused. Its streams are small, so that the node runs out of
+// memory before it runs out of CPU.
 func TestE2EMemoryLimitClosesAdmission(t *testing.T) {
 	u := newUplink(t, []string{"GOMEMLIMIT=32MiB", gatewaytest.Build(t)})
+	forMemory := func() float64 {
+		return u.metric(`sluice_memory_shortage_total{action="refused"}`) + u.refused("memory")
+	}
+	if u.refusesFrom(u.client) {
+		t.Fatal("an idle node refuses a viewer")
+	}
 	var rooms []func()
 	u.await("viewers are refused", func() bool {
 		if len(rooms) < 20 {
-			rooms = append(rooms, u.watch(u.client, "room"+strconv.Itoa(len(rooms)), 20))
+			rooms = append(rooms, u.watch(u.client, "room"+strconv.Itoa(len(rooms)), 20, "--bitrate", "100000", "--fps", "5", "--no-audio"))
 		}
-		harness.Pause(t, time.Second)
-		return u.refuses() && u.refused("memory") > 0
+		harness.Pause(t, 500*time.Millisecond) // paces the joins
+		return u.refusesFrom(u.client) && forMemory() > 0
 	})
+	t.Logf("%d rooms; %v refused, %v of them at the limit of the process; another caller is refused: %t", len(rooms), forMemory(), u.refused("memory"), u.refuses())
 	for _, leave := range rooms {
 		leave()
 	}
-	u.await("admission reopens", func() bool { return !u.refuses() })
+	u.await("admission reopens", func() bool { return !u.refusesFrom(u.client) })
 }

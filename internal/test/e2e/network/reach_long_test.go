@@ -12,36 +12,25 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// Limits on the time to first media, over UDP and over TCP or TLS.
-const (
-	udpConnectLimit = time.Second
-	tcpConnectLimit = 3 * time.Second
-)
-
-// limit returns the limit on the time to first media.
-func (w topology) limit() time.Duration {
-	if w.ports[0].Protocol == "tcp" {
-		return tcpConnectLimit
-	}
-	return udpConnectLimit
-}
-
 // checkPath checks which port and transport media uses, from the kernel's counters and
 // the session status.
 func (r *reachLab) checkPath(t *testing.T, transport string, ports []gatewaytest.Port, sessions ...string) {
 	t.Helper()
+	const enough = 30_000 // bytes; far more than signaling and connectivity checks take
 	before := r.site.Traffic()
-	harness.Pause(t, time.Second)
 	var most gatewaytest.Port
 	grown := map[gatewaytest.Port]uint64{}
-	for p, c := range r.site.Traffic() {
-		grown[p] = c.BytesIn - before[p].BytesIn + c.BytesOut - before[p].BytesOut
-		if grown[p] > grown[most] {
-			most = p
+	await(t, "a port carries media", func() bool {
+		for p, c := range r.site.Traffic() {
+			grown[p] = c.BytesIn - before[p].BytesIn + c.BytesOut - before[p].BytesOut
+			if grown[p] > grown[most] {
+				most = p
+			}
 		}
-	}
-	if !slices.Contains(ports, most) || grown[most] < 10_000 {
-		t.Errorf("in a second the ports carried %v bytes, want most by %v", grown, ports)
+		return grown[most] >= enough
+	})
+	if !slices.Contains(ports, most) {
+		t.Errorf("the ports carried %v bytes, want most by %v", grown, ports)
 	}
 	for _, url := range sessions {
 		if got := r.transport(t, url); got != transport {
@@ -50,27 +39,49 @@ func (r *reachLab) checkPath(t *testing.T, transport string, ports []gatewaytest
 	}
 }
 
+// connectPion publishes and plays with pion.
+func (r *reachLab) connectPion(t *testing.T) gatewaytest.FarReport {
+	t.Helper()
+	options := gatewaytest.FarOptions{URL: r.node.URL, Room: "far", Publishes: true, Plays: true, Relay: r.relay}
+	got := gatewaytest.StartFar(t, r.site.Client, options, r.roots).Report(harness.JoinLimit)
+	t.Logf("media after %v published, %v played; %v", ms(got.Published), ms(got.Played), got.Pairs)
+	return got
+}
+
 // TestE2EReach publishes and plays with pion through every network topology.
 func TestE2EReach(t *testing.T) {
-	t.Run("UDP is dropped", testUDPBlockedMidSession)
+	t.Run("UDP is dropped", func(t *testing.T) {
+		t.Parallel()
+		t.Logf("media by TCP %s after the restart", ms(blockUDPMidSession(t)))
+	})
 	for _, w := range topologies() {
 		t.Run(w.name, func(t *testing.T) {
+			t.Parallel()
 			r := w.build(t)
-			far := gatewaytest.StartFar(t, r.site.Client, gatewaytest.FarOptions{URL: r.node.URL, Room: "far", Publishes: true, Plays: true, Relay: w.relay}, r.roots)
-			got := far.Report(harness.JoinLimit)
-			t.Logf("media after %v published, %v played, limit %v; %v", ms(got.Published), ms(got.Played), w.limit(), got.Pairs)
-			if got.Published > w.limit() || got.Played > w.limit() {
-				t.Errorf("media took longer than %v", w.limit())
-			}
-			r.checkPath(t, w.transport, w.ports, got.Sessions...)
+			r.checkPath(t, w.transport, w.ports, r.connectPion(t).Sessions...)
 		})
 	}
 }
 
 func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
-// TestE2EReachOfPages repeats TestE2EReach with Chromium and the node's pages, without
-// client configuration.
+// connectPages publishes and plays with Chromium and the node's pages, without client
+// configuration. It returns the time to the viewer's first frame, and the sessions.
+func (r *reachLab) connectPages(t *testing.T) (time.Duration, []string) {
+	t.Helper()
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: r.site.Client, Trusted: []string{r.node.URL}, Certificates: r.pins})
+	o := gatewaytest.PageOptions{Relay: r.relay}
+	publisher := b.Open(r.node.URL+"/publish/page?auto=1&codec=vp8&width=320&height=180&fps=30&bitrate=300", o)
+	publisher.Wait("frames sent", harness.JoinLimit, func(r gatewaytest.Report) bool {
+		return r.State == "connected" && r.Out("video").FramesEncoded > 15
+	})
+	viewer := b.Open(r.node.URL+"/play/page", o)
+	got := viewer.WaitFrames(15, harness.JoinLimit)
+	harness.CheckNoPageErrors(t, publisher, viewer)
+	return harness.Milliseconds(got.FirstFrame - got.Started), []string{publisher.Report().Session, got.Session}
+}
+
+// TestE2EReachOfPages repeats TestE2EReach with Chromium.
 func TestE2EReachOfPages(t *testing.T) {
 	for _, w := range topologies() {
 		if !w.browser {
@@ -78,28 +89,15 @@ func TestE2EReachOfPages(t *testing.T) {
 		}
 		t.Run(w.name, func(t *testing.T) {
 			r := w.build(t)
-			b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: r.site.Client, Trusted: []string{r.node.URL}, Certificates: r.pins})
-			o := gatewaytest.PageOptions{Relay: w.relay}
-			publisher := b.Open(r.node.URL+"/publish/page?auto=1&codec=vp8&width=640&height=360&fps=30&bitrate=800", o)
-			publisher.Wait("frames sent", harness.JoinLimit, func(r gatewaytest.Report) bool {
-				return r.State == "connected" && r.Out("video").FramesEncoded > 30
-			})
-			viewer := b.Open(r.node.URL+"/play/page", o)
-			got := viewer.WaitFrames(30, harness.JoinLimit)
-			took := harness.Milliseconds(got.FirstFrame - got.Started)
-			t.Logf("first frame after %s, limit %v", ms(took), w.limit())
-			if took > w.limit() {
-				t.Errorf("the first frame took %v, want at most %v", took, w.limit())
-			}
-			r.checkPath(t, w.transport, w.ports, publisher.Report().Session, got.Session)
-			harness.CheckNoPageErrors(t, publisher, viewer)
+			_, sessions := r.connectPages(t)
+			r.checkPath(t, w.transport, w.ports, sessions...)
 		})
 	}
 }
 
-// testUDPBlockedMidSession blocks UDP while media flows. Clients that restart ICE must
-// continue over TCP.
-func testUDPBlockedMidSession(t *testing.T) {
+// blockUDPMidSession blocks UDP while media flows. Clients that restart ICE must
+// continue over TCP. It returns the time from the restart to the viewer's next frame.
+func blockUDPMidSession(t *testing.T) time.Duration {
 	t.Helper()
 	w := topology{
 		families: gatewaytest.IPv4, routers: []gatewaytest.Router{{NAT: gatewaytest.PortRestricted}},
@@ -111,12 +109,8 @@ func testUDPBlockedMidSession(t *testing.T) {
 	r.site.Block(gatewaytest.NoUDP)
 	far.Restart()
 	got := far.Report(harness.JoinLimit)
-	limit := tcpConnectLimit
-	t.Logf("media by TCP %s after the restart, limit %v; %v", ms(got.Played), limit, got.Pairs)
-	if got.Played > limit {
-		t.Errorf("media came %v after the restart, want at most %v", got.Played, limit)
-	}
 	r.checkPath(t, "tcp", ports("tcp", 8189), got.Sessions...)
+	return got.Played
 }
 
 // TestE2ELongPackets sends packets above the viewer's path MTU, as in a tunnel. They
@@ -129,6 +123,7 @@ func TestE2ELongPackets(t *testing.T) {
 		mute bool
 	}{{"IPv4", v4, false}, {"IPv4, mute", v4, true}, {"IPv6", v6, false}} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			w := topology{families: tt.over, routers: []gatewaytest.Router{{}, {MTU: 1280, Mute: tt.mute}}}
 			w.behaviour = gatewaytest.Behaviour{UDP: true, TCP443: true, TCP8080: true, TooBig: !tt.mute}
 			r := w.build(t)

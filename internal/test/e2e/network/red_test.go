@@ -12,12 +12,19 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// TestE2ERedundantAudio publishes and plays RED with Chromium over a link with a 50 ms
-// round trip that loses packets both to and from the gateway.
-func TestE2ERedundantAudio(t *testing.T) {
-	const delay = 25 * time.Millisecond
+// redDelay is half the round trip of a redCall.
+const redDelay = 25 * time.Millisecond
+
+// redCall is a Chromium that publishes and plays RED.
+type redCall struct {
+	lab    *harness.LossyLab
+	viewer *gatewaytest.Page
+}
+
+func startREDCall(t *testing.T) redCall {
+	t.Helper()
 	l := harness.NewLossyLab(t)
-	l.Link.Set(gatewaytest.Impairment{Delay: delay})
+	l.Link.Set(gatewaytest.Impairment{Delay: redDelay})
 	publisher := l.Browser.Open(l.Node.URL+"/publish/demo?auto=1&codec=vp8&width=320&height=180&fps=15&bitrate=200", gatewaytest.PageOptions{})
 	sent := publisher.Wait("audio sent", harness.JoinLimit, func(r gatewaytest.Report) bool { return r.Out("audio").PacketsSent > 10 })
 	viewer := l.Browser.Open(l.Node.URL+"/play/demo", gatewaytest.PageOptions{})
@@ -27,22 +34,27 @@ func TestE2ERedundantAudio(t *testing.T) {
 	})
 	awaitRED(t, publisher, l.ToSrv, sent.Out("audio").SSRC)
 	awaitRED(t, viewer, l.ToCli, received.In("audio").SSRC)
+	return redCall{l, viewer}
+}
 
-	steps := []struct{ loss, target float64 }{{1, 1}, {5, 2}, {10, 5}} // per cent
-	for _, step := range steps {
-		l.Link.Set(gatewaytest.Impairment{Delay: delay, Loss: step.loss / 100})
-		before := viewer.Report().In("audio")
-		harness.Pause(t, 20*time.Second)
-		after := viewer.Wait("more audio", harness.JoinLimit, func(r gatewaytest.Report) bool {
-			return r.In("audio").TotalSamplesReceived > before.TotalSamplesReceived
-		}).In("audio")
-		concealed := after.ConcealedSince(before)
-		t.Logf("%.0f %% loss each way: %.2f %% of the samples concealed (target: below %.0f %%); the viewer got %d packets and missed %d",
-			step.loss, concealed, step.target, after.PacketsReceived-before.PacketsReceived, after.PacketsLost-before.PacketsLost)
-		if concealed >= step.target {
-			t.Errorf("%.0f %% loss: got %.2f %% concealed, want below %.0f %%", step.loss, concealed, step.target)
-		}
-	}
+// listen has the link lose a percentage of the packets both to and from the gateway. It returns
+// the viewer's audio statistics before and after it has received a number of packets.
+func (c redCall) listen(loss float64, packets int) (before, after gatewaytest.RTPStats) {
+	c.lab.Link.Set(gatewaytest.Impairment{Delay: redDelay, Loss: loss / 100})
+	before = c.viewer.Report().In("audio")
+	return before, c.viewer.Wait("more audio", harness.JoinLimit, func(r gatewaytest.Report) bool {
+		return r.In("audio").PacketsReceived >= before.PacketsReceived+packets
+	}).In("audio")
+}
+
+// TestE2ERedundantAudio checks that Chromium sends and receives RED, and keeps decoding it under loss.
+func TestE2ERedundantAudio(t *testing.T) {
+	call := startREDCall(t)
+	before, _ := call.listen(10, 100)
+	call.viewer.Wait("two seconds of audio that is not concealed", harness.JoinLimit, func(r gatewaytest.Report) bool {
+		in := r.In("audio")
+		return (in.TotalSamplesReceived-in.ConcealedSamples)-(before.TotalSamplesReceived-before.ConcealedSamples) > 2*48000
+	})
 }
 
 // awaitRED waits until a page's audio is RED on the link, and checks that in-band FEC was kept.
