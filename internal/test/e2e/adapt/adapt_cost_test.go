@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
 // TestE2EAdaptCost compares the CPU time of two nodes that serve equal audiences at the
@@ -20,7 +22,5 @@ func TestE2EAdaptCost(t *testing.T) {
 	}
 	slices.Sort(ratios)
 	t.Logf("processor time, on against off: %.2f", ratios)
-	if ratios[len(ratios)/2] > 1.2 {
-		t.Error("want a median of 1.2 at most")
-	}
+	realtime.AtMost(t, "their median", ratios[len(ratios)/2], 1.2)
 }

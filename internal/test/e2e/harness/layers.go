@@ -9,15 +9,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
-
-// changeGap is the extra freeze that a layer switch may cause in a browser. The old
-// layer continues until the new one starts.
-const changeGap = 300 * time.Millisecond
 
 // PublishEncodingsJS publishes a page's fake camera with custom encodings, which the
 // publish page does not support.
@@ -59,96 +55,53 @@ func PublishEncodings(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Bi
 // LayerPage is a play page whose layer the test selects.
 type LayerPage struct {
 	*gatewaytest.Page
-	T    *testing.T
-	Sent func() int // frames sent by the publisher
+	T       *testing.T
+	Machine *realtime.Machine
 }
 
-// RequestLayer sends or deletes a layer selection. It retries on 422, because on a busy
-// machine a layer can be briefly inactive.
+// RequestLayer sends or deletes a layer selection.
 func (p LayerPage) RequestLayer(method, body string) {
 	p.T.Helper()
-	url := p.Report().Session + "/layer"
-	for limit := time.Now().Add(JoinLimit); ; Pause(p.T, 200*time.Millisecond) {
-		req, err := http.NewRequestWithContext(p.T.Context(), method, url, strings.NewReader(body))
-		if err != nil {
-			p.T.Fatal(err)
-		}
-		req.Header.Set("Content-Type", "application/json")
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			p.T.Fatal(err)
-		}
-		text, err := io.ReadAll(resp.Body)
-		if err := errors.Join(err, resp.Body.Close()); err != nil {
-			p.T.Fatal(err)
-		}
-		if resp.StatusCode == http.StatusOK {
-			return
-		}
-		if resp.StatusCode != http.StatusUnprocessableEntity || time.Now().After(limit) {
-			p.T.Fatalf("%s %s: got %d %s", method, body, resp.StatusCode, text)
-		}
+	req, err := http.NewRequestWithContext(p.T.Context(), method, p.Report().Session+"/layer", strings.NewReader(body))
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	text, err := io.ReadAll(resp.Body)
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
+		p.T.Fatal(err)
+	}
+	if resp.StatusCode == http.StatusUnprocessableEntity { // the layers of a stalled publisher are inactive
+		p.Machine.Fatalf("%s %s: got %d %s", method, body, resp.StatusCode, text)
+	}
+	if resp.StatusCode != http.StatusOK {
+		p.T.Fatalf("%s %s: got %d %s", method, body, resp.StatusCode, text)
 	}
 }
 
-// switchResult describes one layer switch.
-type switchResult struct {
-	took        time.Duration // until frames of the layer were decoded
-	gap, before time.Duration // longest freeze during the switch, and in the 500 ms before it
-	rate        float64       // publisher's frames per second during the switch
-}
-
-// SelectLayer selects a layer, or deletes the selection if automatic is set, and waits
-// until frames of the layer's width are decoded.
-func (p LayerPage) selectLayer(to fixture.LayerItem, automatic bool) (c switchResult) {
+// CheckSwitch selects a layer, or deletes the selection if automatic is set, and waits until
+// the page plays that layer. The switch must not break the stream: the page must neither miss a
+// packet nor request a keyframe.
+func (p LayerPage) CheckSwitch(from, to fixture.LayerItem, automatic bool) {
 	p.T.Helper()
-	sent, startTime := p.Sent(), time.Now()
+	before := p.Report().In("video")
 	if automatic {
 		p.RequestLayer(http.MethodDelete, "")
 	} else {
 		p.RequestLayer(http.MethodPost, `{"rid":"`+to.RID+`"}`)
 	}
-	p.Wait(fmt.Sprintf("video %d wide", to.Width), JoinLimit, func(r gatewaytest.Report) bool {
+	switched := p.Wait(fmt.Sprintf("video %d wide", to.Width), JoinLimit, func(r gatewaytest.Report) bool {
 		return r.In("video").FrameWidth == to.Width
 	})
-	c.took = time.Since(startTime)
-	Pause(p.T, 600*time.Millisecond)
-	c.rate = float64(p.Sent()-sent) / time.Since(startTime).Seconds()
-	frames := p.Frames()
-	for i := 1; i < len(frames); i++ {
-		waited := frames[i].At.Sub(frames[i-1].At)
-		switch at := frames[i].At; {
-		case at.After(startTime):
-			c.gap = max(c.gap, waited)
-		case at.After(startTime.Add(-500 * time.Millisecond)):
-			c.before = max(c.before, waited)
-		}
-	}
-	c.gap = max(c.gap, time.Since(frames[len(frames)-1].At))
-	return c
-}
-
-// CheckSwitch switches the viewer between two layers and checks the freeze. It retries,
-// because a defect shows on every switch and machine load only on some. It does not
-// fail if the publisher itself was too slow on every try.
-func (p LayerPage) CheckSwitch(from, to fixture.LayerItem, automatic bool) {
-	p.T.Helper()
-	const tries, pace = 3, 24 // frames per second, of 30
-	conclusive := false
-	for try := range tries {
-		if try > 0 {
-			p.selectLayer(from, false)
-		}
-		c := p.selectLayer(to, automatic)
-		p.T.Logf("from %d to %d wide: took %v, longest gap %v, before %v, publisher %.1f/s", from.Width, to.Width,
-			c.took.Round(time.Millisecond), c.gap.Round(time.Millisecond), c.before.Round(time.Millisecond), c.rate)
-		if c.gap <= changeGap+c.before {
-			return
-		}
-		conclusive = conclusive || c.rate >= pace
-	}
-	if conclusive {
-		p.T.Errorf("from %d to %d wide: each of %d tries froze for more than %v", from.Width, to.Width, tries, changeGap)
+	after := p.Wait(fmt.Sprintf("more frames %d wide", to.Width), JoinLimit, func(r gatewaytest.Report) bool {
+		return r.In("video").FrameWidth == to.Width && r.Callbacks >= switched.Callbacks+5
+	}).In("video")
+	if lost, requests := after.PacketsLost-before.PacketsLost, after.PliCount-before.PliCount; lost > 0 || requests > 0 {
+		p.Machine.Errorf("from %d to %d wide: got %d lost packets and %d keyframe requests, want none", from.Width, to.Width, lost, requests)
 	}
 }
 

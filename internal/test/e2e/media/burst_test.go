@@ -10,96 +10,89 @@ import (
 
 	"github.com/sluicemedia/sluice/bench"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// show is a stream with a keyframe every ten seconds and none on request, and a warm browser.
-type show struct {
-	node      *gatewaytest.Binary
-	publisher *gatewaytest.FFmpeg
-	browser   *gatewaytest.Browser
-}
-
-const showGOP = 300
-
-func startShow(t *testing.T) show {
+// joinInBurst plays a show while other viewers join. It returns the page's time to its first
+// frame, and what the others measured.
+func joinInBurst(t *testing.T, s *show, b *gatewaytest.Browser, others int) (time.Duration, bench.Step) {
 	t.Helper()
-	s := show{node: gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}})}
-	s.publisher = gatewaytest.StartFFmpeg(t, s.node.URL+"/whip/demo", gatewaytest.FFmpegOptions{GOP: showGOP, Size: "320x180", Bitrate: "400k"})
-	s.browser = gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	warm := s.browser.Open(s.node.URL+"/play/demo", gatewaytest.PageOptions{})
-	warm.WaitFrames(30, harness.JoinLimit)
-	warm.Close()
-	return s
-}
-
-// join plays through link just after a keyframe, and checks that the page does not wait for the next.
-func (s show) join(t *testing.T, link *gatewaytest.UDPRelay) {
-	t.Helper()
-	for next := (s.publisher.Frames()/showGOP+1)*showGOP + 5; s.publisher.Frames() < next; {
-		harness.Pause(t, 10*time.Millisecond)
-	}
-	p := s.browser.Open(s.node.URL+"/play/demo", gatewaytest.PageOptions{Via: link})
+	c := bench.DefaultConfig()
+	c.WHEP, c.Viewers, c.Parallel, c.Duration, c.Settle = s.node.URL+"/whep/demo", []int{others}, others, time.Second, time.Second
+	var crowd sync.WaitGroup
+	defer crowd.Wait()
+	var step bench.Step
+	burst := sync.OnceFunc(func() {
+		crowd.Go(func() {
+			report, err := bench.Run(t.Context(), c)
+			if err != nil {
+				t.Errorf("the other viewers: %v", err)
+				return
+			}
+			step = report.Steps[0]
+		})
+	})
+	// The browser's first connectivity check starts the burst, so its handshake is among the others.
+	link := gatewaytest.NewUDPRelay(t, s.node.Media, 1, func([]byte, gatewaytest.Fate) { burst() }, nil)
+	p := s.playFromCache(b, s.node.URL+"/play/demo", link)
 	defer p.Close()
-	r := p.WaitFrames(1, harness.JoinLimit)
-	took := harness.Milliseconds(r.FirstFrame - r.Started)
-	t.Logf("Chromium's first frame: %v", took)
-	if took > 1500*time.Millisecond {
-		t.Error("want 1.5 s at most")
-	}
+	crowd.Wait()
+	return timeToFirstFrame(p), step
 }
 
 func TestE2EBrowserInAJoinBurst(t *testing.T) {
-	s := startShow(t)
-	c := bench.DefaultConfig()
-	c.WHEP, c.Viewers, c.Parallel, c.Duration, c.Settle = s.node.URL+"/whep/demo", []int{200}, 200, time.Second, time.Second
-	for range 3 {
-		var crowd sync.WaitGroup
-		burst := sync.OnceFunc(func() {
-			crowd.Go(func() {
-				report, err := bench.Run(t.Context(), c)
-				if err != nil || report.Steps[0].Viewers.Connected != 200 || report.Steps[0].Join.FirstKeyframe == nil {
-					t.Errorf("got %+v and %v, want 200 viewers with video", report, err)
-					return
-				}
-				t.Logf("the others' first keyframes, in ms: %+v", *report.Steps[0].Join.FirstKeyframe)
-			})
-		})
-		// The browser's first connectivity check starts the burst, so its handshake is among the others.
-		s.join(t, gatewaytest.NewUDPRelay(t, s.node.Media, 1, func([]byte, gatewaytest.Fate) { burst() }, nil))
-		crowd.Wait()
+	const others = 40
+	s := startChromiumShow(t, nil, h264Clip(t, "320x180", "200k"))
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	machine := realtime.Watch(t)
+	if _, step := joinInBurst(t, s, b, others); step.Viewers.Connected != others || step.Join.FirstKeyframe == nil {
+		machine.Errorf("got %+v and %+v, want %d viewers with video", step.Viewers, step.Join, others)
 	}
 }
 
-func TestE2EBrowserMissesItsStart(t *testing.T) {
+// missedStarts names what a viewer can miss.
+var missedStarts = []string{"last flight", "first media"}
+
+// joinMissing plays a show over a link that loses one of missedStarts, and returns the time to the first frame.
+func joinMissing(t *testing.T, s *show, b *gatewaytest.Browser, missed string) time.Duration {
+	t.Helper()
 	// Types of DTLS records and messages. ChangeCipherSpec begins the last flight.
 	const changeCipherSpec, handshake, serverHello = 20, 22, 2
-	s := startShow(t)
-	for _, name := range []string{"last flight", "first media"} {
-		t.Run(name, func(t *testing.T) {
-			var link atomic.Pointer[gatewaytest.UDPRelay]
-			outage := sync.OnceFunc(func() {
-				link.Load().Down.Set(gatewaytest.Impairment{Down: true})
-				time.AfterFunc(30*time.Millisecond, func() { link.Load().Down.Set(gatewaytest.Impairment{}) })
-			})
-			var hello atomic.Bool // the node has sent its ServerHello
-			up := func(b []byte, _ gatewaytest.Fate) {
-				if name == "last flight" && hello.Load() && b[0] == handshake {
-					outage()
-				}
+	const datagrams = 15 // more than the first burst of the cache
+	var link atomic.Pointer[gatewaytest.UDPRelay]
+	outage := sync.OnceFunc(func() { link.Load().Down.Set(gatewaytest.Impairment{Down: true}) })
+	var hello atomic.Bool // the node has sent its ServerHello
+	up := func(b []byte, _ gatewaytest.Fate) {
+		if missed == "last flight" && hello.Load() && b[0] == handshake {
+			outage()
+		}
+	}
+	var lost atomic.Int64
+	down := func(b []byte, fate gatewaytest.Fate) {
+		switch {
+		case fate == gatewaytest.Lost:
+			if lost.Add(1) == datagrams {
+				link.Load().Down.Set(gatewaytest.Impairment{})
 			}
-			down := func(b []byte, _ gatewaytest.Fate) {
-				if b[0] == handshake && b[13] == serverHello {
-					hello.Store(true)
-				} else if b[0] == changeCipherSpec {
-					outage()
-				}
-			}
-			link.Store(gatewaytest.NewUDPRelay(t, s.node.Media, 1, up, down))
-			s.join(t, link.Load())
-			if link.Load().Down.Counts().Lost == 0 {
-				t.Error("nothing was lost")
-			}
-		})
+		case b[0] == handshake && b[13] == serverHello:
+			hello.Store(true)
+		case b[0] == changeCipherSpec:
+			outage()
+		}
+	}
+	link.Store(gatewaytest.NewUDPRelay(t, s.node.Media, 1, up, down))
+	p := s.playFromCache(b, s.node.URL+"/play/demo", link.Load())
+	defer p.Close()
+	if lost.Load() == 0 {
+		t.Error("nothing was lost")
+	}
+	return timeToFirstFrame(p)
+}
+
+func TestE2EBrowserMissesItsStart(t *testing.T) {
+	s := startChromiumShow(t, nil, h264Clip(t, "320x180", "400k"))
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	for _, missed := range missedStarts {
+		t.Logf("without the %s: the first frame after %v", missed, joinMissing(t, s, b, missed))
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -17,6 +18,7 @@ import (
 // given: H264 without packetization-mode and OPUS without encoding-params. It sends few
 // RTCP reports and consent checks, which must not produce a cause.
 func TestE2EGStreamerViewer(t *testing.T) {
+	t.Parallel()
 	const (
 		h264 = "application/x-rtp,media=video,encoding-name=H264,payload=127,clock-rate=90000"
 		opus = "application/x-rtp,media=audio,encoding-name=OPUS,payload=96,clock-rate=48000"
@@ -27,7 +29,7 @@ func TestE2EGStreamerViewer(t *testing.T) {
 	srv, cli := lab.Namespace("srv"), lab.Namespace("cli")
 	lab.Veth("eth0", srv, netip.MustParsePrefix("10.9.0.1/24"), cli, netip.MustParsePrefix("10.9.0.2/24"))
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Host: "10.9.0.1", Namespace: srv, Flags: []string{"--open"}})
-	gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Namespace: cli})
+	gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Size: "320x180", Bitrate: "200k", Namespace: cli})
 	client := srv.Client()
 	defer client.CloseIdleConnections()
 	testwait.Eventually(t, "the room is live", func() bool {
@@ -48,6 +50,7 @@ func TestE2EGStreamerViewer(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			viewer := gatewaytest.StartGStreamerViewer(t, cli, node.URL+"/whep/demo", tt.caps...)
+			machine := realtime.Watch(t)
 			for second := 1; second <= tt.seconds; second++ {
 				testwait.Eventually(t, "another second of video and audio is decoded", func() bool {
 					if !viewer.Running() {
@@ -58,8 +61,11 @@ func TestE2EGStreamerViewer(t *testing.T) {
 				})
 				code, body := fixture.Get(t, client, viewer.SessionURL()+"/status")
 				var session struct{ Cause string }
-				if err := json.Unmarshal([]byte(body), &session); err != nil || code != http.StatusOK || session.Cause != "" {
-					t.Fatalf("after %d s: got %d %s, want 200 and no cause", second, code, body)
+				if err := json.Unmarshal([]byte(body), &session); err != nil || code != http.StatusOK {
+					t.Fatalf("after %d s: got %d %s, want 200", second, code, body)
+				}
+				if session.Cause != "" {
+					machine.Fatalf("after %d s: got %s, want no cause", second, body)
 				}
 			}
 		})

@@ -5,52 +5,37 @@ package media_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// playViewers opens n viewers and, once they play steadily, observes them for d. sent
-// returns the publisher's frame count. playViewers returns each viewer's statistics,
-// the pages, and the number of frames sent during d.
-func playViewers(t *testing.T, b *gatewaytest.Browser, url string, n int, d time.Duration, o gatewaytest.PageOptions, sent func() int) ([]harness.PlaybackWindow, []*gatewaytest.Page, int) {
-	t.Helper()
+// slowCamera is the query of a publish page that needs even less CPU than smallCamera.
+const slowCamera = "?auto=1&codec=vp8&width=320&height=180&fps=15"
+
+// openViewers opens n pages, and waits until they play.
+func openViewers(b *gatewaytest.Browser, url string, n int) []*gatewaytest.Page {
 	pages := make([]*gatewaytest.Page, n)
 	for i := range pages {
-		pages[i] = b.Open(url, o)
+		pages[i] = b.Open(url, gatewaytest.PageOptions{})
 	}
-	before := make([]gatewaytest.Report, n)
-	for i, p := range pages {
-		before[i] = p.WaitFrames(30, harness.JoinLimit)
+	for _, p := range pages {
+		p.WaitFrames(15, harness.JoinLimit)
 	}
-	// Let the viewers catch up with live, so that the measurement is of a steady state.
-	harness.Pause(t, 2*time.Second)
+	return pages
+}
+
+// checkPlays fails the test unless the pages decode audio, and 90 % of the publisher's next
+// frames. sent returns the publisher's frame count.
+func checkPlays(t *testing.T, frames int, sent func() int, pages ...*gatewaytest.Page) {
+	t.Helper()
+	before := make([]gatewaytest.Report, len(pages))
 	for i, p := range pages {
 		before[i] = p.Report()
 	}
-	from := sent()
-	harness.Pause(t, d)
-	windows := make([]harness.PlaybackWindow, n)
-	to := sent()
+	harness.AwaitMostFrames(t, frames, sent, pages...)
 	for i, p := range pages {
-		windows[i] = harness.WindowBetween(before[i], p.Report())
-	}
-	return windows, pages, to - from
-}
-
-// checkPlays fails the test if a viewer decoded less than 90 % of the frames or no
-// audio.
-func checkPlays(t *testing.T, windows []harness.PlaybackWindow, encoded int) {
-	t.Helper()
-	for i, w := range windows {
-		t.Logf("viewer %d: %d of %d frames in %.1f s (%.1f/s), %d freezes", i, w.Frames, encoded, w.Seconds, w.Rate(), w.Freezes)
-		if encoded == 0 || float64(w.Frames) < 0.9*float64(encoded) {
-			t.Errorf("viewer %d decoded %d of %d frames, want 90 %%", i, w.Frames, encoded)
-		}
-		if w.Energy <= 0 {
-			t.Errorf("viewer %d got no audio", i)
-		}
+		p.Wait("audio", harness.JoinLimit, func(r gatewaytest.Report) bool { return harness.WindowBetween(before[i], r).Energy > 0 })
 	}
 }
 

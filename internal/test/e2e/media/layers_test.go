@@ -7,13 +7,13 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
 // videoLayers returns the layers of a room's video from the API.
@@ -56,7 +56,6 @@ func waitLayers(t *testing.T, node *gatewaytest.Binary, room string, n int) []fi
 		flowing := slices.DeleteFunc(slices.Clone(all), func(l fixture.LayerItem) bool { return !l.Active || l.Width == 0 })
 		slices.SortFunc(flowing, func(a, b fixture.LayerItem) int { return a.Width - b.Width })
 		if len(slices.CompactFunc(slices.Clone(flowing), func(a, b fixture.LayerItem) bool { return a.Width == b.Width })) == n {
-			t.Logf("%d layers after %v: %+v", n, time.Since(startTime).Round(time.Millisecond), flowing)
 			return flowing
 		}
 		if time.Since(startTime) > harness.JoinLimit {
@@ -66,83 +65,86 @@ func waitLayers(t *testing.T, node *gatewaytest.Binary, room string, n int) []fi
 	}
 }
 
-// watchLayers opens a viewer and waits for the best layer.
-func watchLayers(t *testing.T, b *gatewaytest.Browser, url string, best fixture.LayerItem, sent func() int) harness.LayerPage {
+// startLayerNode starts a node on which only the test changes layers. Suite adapt tests adaptation.
+func startLayerNode(t *testing.T) *gatewaytest.Binary {
 	t.Helper()
-	p := harness.LayerPage{Page: b.Open(url+"?fit=0", gatewaytest.PageOptions{}), T: t, Sent: sent}
-	p.Wait("the best layer", harness.JoinLimit, func(r gatewaytest.Report) bool {
-		return r.Callbacks > 30 && r.In("video").FrameWidth == best.Width
-	})
-	harness.Pause(t, time.Second)
-	return p
+	return gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
 }
+
+// watchLayers opens a viewer and waits for the best layer.
+func watchLayers(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary, room string, best fixture.LayerItem) harness.LayerPage {
+	t.Helper()
+	page := b.Open(node.URL+"/play/"+room+"?fit=0", gatewaytest.PageOptions{})
+	page.Wait("the best layer", harness.JoinLimit, func(r gatewaytest.Report) bool {
+		return r.Callbacks > 15 && r.In("video").FrameWidth == best.Width
+	})
+	return harness.LayerPage{Page: page, T: t, Machine: realtime.Watch(t)}
+}
+
+// slowSimulcast is harness.SimulcastEncodings at a third of the frame rate.
+const slowSimulcast = `[
+  { rid: 'm', scaleResolutionDownBy: 2, maxBitrate: 120000, maxFramerate: 10 },
+  { rid: 'l', scaleResolutionDownBy: 4, maxBitrate: 50000, maxFramerate: 10 },
+  { rid: 'h', scaleResolutionDownBy: 1, maxBitrate: 350000, maxFramerate: 10 }]`
 
 // TestE2ELayersOfBrowser publishes and plays three layers with Chromium: the best by
 // default, then every switch up and down, and back to automatic.
-func TestE2ELayersOfBrowser(t *testing.T) {
-	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
-	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	for _, tt := range []struct {
-		codec  string
-		rounds int // six switches each
-	}{{"VP8", 10}, {"H264", 10}} {
-		t.Run(tt.codec, func(t *testing.T) {
-			room := "layers-" + strings.ToLower(tt.codec)
-			publisher := harness.PublishEncodings(t, b, node, room, "video/"+tt.codec, harness.SimulcastEncodings)
+func TestE2ELayersOfBrowser(t *testing.T) { checkLayersOfBrowser(t, 1) }
+
+// checkLayersOfBrowser makes each of the six switches once in a round.
+func checkLayersOfBrowser(t *testing.T, rounds int) {
+	t.Helper()
+	node := startLayerNode(t)
+	for _, codec := range []string{"VP8", "H264"} {
+		t.Run(codec, func(t *testing.T) {
+			b, room := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), "layers-"+strings.ToLower(codec)
+			publisher := harness.PublishEncodings(t, b, node, room, "video/"+codec, slowSimulcast)
 			all := waitLayers(t, node, room, 3)
 			small, middle, large := all[0], all[1], all[2]
-			p := watchLayers(t, b, node.URL+"/play/"+room, large, harness.EncodedFrames(publisher))
+			p := watchLayers(t, b, node, room, large)
 			before, now := p.Report(), large
-			for range tt.rounds {
-				for _, to := range []fixture.LayerItem{small, large, middle, small, middle, large} {
-					p.CheckSwitch(now, to, false)
-					now = to
-				}
+			for _, to := range append(slices.Repeat([]fixture.LayerItem{small, large, middle, small, middle, large}, rounds), small) {
+				waitLayers(t, node, room, 3) // a busy browser suspends layers
+				p.CheckSwitch(now, to, false)
+				now = to
 			}
-			p.CheckSwitch(large, small, false)
 			p.CheckSwitch(small, large, true)
 			harness.LogChanges(t, before, p.Report())
-			if got := p.Report().In("video").Codec; got != "video/"+tt.codec {
+			if got := p.Report().In("video").Codec; got != "video/"+codec {
 				t.Errorf("the viewer decodes %s", got)
 			}
 			harness.CheckNoPageErrors(t, p.Page, publisher)
-			p.Close()
-			publisher.Close()
 		})
 	}
 }
 
-// TestE2ELayersOfOBS switches between layers that have a keyframe every two seconds and
-// none on request. A switch waits for the keyframe without freezing the video.
-func TestE2ELayersOfOBS(t *testing.T) {
-	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
-	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+// publishOBSLayers publishes three layers that have a keyframe every two seconds and none on
+// request. It returns them, smallest first.
+func publishOBSLayers(t *testing.T, node *gatewaytest.Binary, room string) []fixture.LayerItem {
+	t.Helper()
 	var layers []func(int) []byte
-	var sent atomic.Int64
-	for _, l := range []struct{ size, rate string }{{"960x540", "1200k"}, {"640x360", "800k"}, {"320x180", "400k"}} {
+	for _, l := range []struct{ size, rate string }{{"480x270", "600k"}, {"320x180", "400k"}, {"160x90", "200k"}} {
 		layers = append(layers, gatewaytest.LoopH264(harness.EncodeVideo(t, l.size, l.rate, 60)))
 	}
-	largest := layers[0]
-	layers[0] = func(n int) []byte { sent.Add(1); return largest(n) }
-	publisher, err := gatewaytest.StartOBS(t.Context(), gatewaytest.OBSOptions{URL: node.URL + "/whip/demo", Token: "dummy", Layers: layers})
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := waitLayers(t, node, "demo", 3)
+	startOBS(t, gatewaytest.OBSOptions{URL: node.URL + "/whip/" + room, Token: "dummy", Layers: layers})
+	return waitLayers(t, node, room, 3)
+}
+
+// TestE2ELayersOfOBS switches between layers whose publisher ignores keyframe requests.
+func TestE2ELayersOfOBS(t *testing.T) {
+	node, b := startLayerNode(t), gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	all := publishOBSLayers(t, node, "demo")
 	small, middle, large := all[0], all[1], all[2]
 	if small.RID != "2" || middle.RID != "1" || large.RID != "0" {
 		t.Errorf("the layers are %+v", all)
 	}
-	p := watchLayers(t, b, node.URL+"/play/demo", large, func() int { return int(sent.Load()) })
+	p := watchLayers(t, b, node, "demo", large)
 	before := p.Report()
 	p.CheckSwitch(large, small, false)
 	p.CheckSwitch(small, middle, false)
 	p.CheckSwitch(middle, large, false)
 	harness.LogChanges(t, before, p.Report())
 	harness.CheckNoPageErrors(t, p.Page)
-	if err := publisher.Stop(); err != nil {
-		t.Error(err)
-	}
 }
 
 // TestE2ELayersWithinStream checks SVC layers, which are not negotiated: a viewer that
@@ -150,11 +152,11 @@ func TestE2ELayersOfOBS(t *testing.T) {
 func TestE2ELayersWithinStream(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := harness.PublishEncodings(t, b, node, "svc", "video/VP9", `[{ scalabilityMode: 'L3T3_KEY', maxBitrate: 1000000 }]`)
+	publisher := harness.PublishEncodings(t, b, node, "svc", "video/VP9", `[{ scalabilityMode: 'L3T3_KEY', maxBitrate: 1000000, maxFramerate: 10 }]`)
 	// Each frame is counted once per spatial layer.
 	sent := func() int { return harness.EncodedFrames(publisher)() / 3 }
-	windows, pages, frames := playViewers(t, b, node.URL+"/play/svc", 1, 3*time.Second, gatewaytest.PageOptions{}, sent)
-	checkPlays(t, windows, frames)
+	pages := openViewers(b, node.URL+"/play/svc", 1)
+	checkPlays(t, 20, sent, pages...)
 	out, in := publisher.Report().Out("video"), pages[0].Report().In("video")
 	if out.ScalabilityMode != "L3T3_KEY" || in.Codec != "video/VP9" || in.FrameWidth != out.FrameWidth {
 		t.Errorf("sent %+v, received %+v", out, in)

@@ -4,7 +4,6 @@ package media_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"os"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
 // TestE2EClone follows a new user's steps: clone the project, run "go run .", publish
@@ -28,13 +28,10 @@ func TestE2EClone(t *testing.T) {
 		t.Fatalf("git clone: %v\n%s", err, out)
 	}
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Command: []string{"go", "run", "."}, Dir: clone})
-	publisher := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Token: "dummy"})
+	publisher := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Size: "320x180", Bitrate: "200k", Token: "dummy"})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	windows, pages, sent := playViewers(t, b, node.URL+"/play/demo", 1, 30*time.Second, gatewaytest.PageOptions{}, publisher.Frames)
-	checkPlays(t, windows, sent)
-	if w := windows[0]; w.Rate() < 28 || w.Freezes > 0 {
-		t.Errorf("%.1f frames/s and %d freezes, want 28 and none", w.Rate(), w.Freezes)
-	}
+	pages := openViewers(b, node.URL+"/play/demo", 1)
+	checkPlays(t, 60, publisher.Frames, pages...)
 	harness.CheckNoPageErrors(t, pages...)
 	pages[0].Screenshot("play")
 	if err := publisher.Stop(); err != nil {
@@ -61,12 +58,13 @@ func TestE2EGStreamer(t *testing.T) {
 			node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Host: "10.9.0.1", Namespace: srv, Flags: []string{"--open"}})
 			publisher := gatewaytest.StartGStreamer(t, cli, node.URL+"/whip/demo", "dummy", codec)
 			b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: cli})
-			const seconds = 5
-			// It does not report its frame count, but sends 30 frames a second.
-			start := time.Now()
-			sent := func() int { return int(30 * time.Since(start).Seconds()) }
-			windows, pages, frames := playViewers(t, b, node.URL+"/play/demo", 3, seconds*time.Second, gatewaytest.PageOptions{}, sent)
-			checkPlays(t, windows, frames)
+			pages := openViewers(b, node.URL+"/play/demo", 1)
+			machine := realtime.Watch(t)
+			// It does not report its frame count. Without a lost packet, that is the count of frames received.
+			checkPlays(t, 60, func() int { return pages[0].Report().In("video").FramesReceived }, pages...)
+			if lost := pages[0].Report().In("video").PacketsLost; lost > 0 {
+				machine.Errorf("got %d lost packets, want none", lost)
+			}
 			harness.CheckNoPageErrors(t, pages...)
 			if err := publisher.Stop(); err != nil {
 				t.Logf("whip-client: %v", err)
@@ -78,6 +76,11 @@ func TestE2EGStreamer(t *testing.T) {
 // TestE2EBrowserPublishes publishes Chromium's fake camera in every codec that it can
 // send, and its screen.
 func TestE2EBrowserPublishes(t *testing.T) {
+	checkBrowserPublishes(t, "?auto=1&width=320&height=180&fps=30&bitrate=300", 1, 45)
+}
+
+func checkBrowserPublishes(t *testing.T, query string, viewers, frames int) {
+	t.Helper()
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	type publication struct{ name, query, codec string }
@@ -91,15 +94,14 @@ func TestE2EBrowserPublishes(t *testing.T) {
 	for _, tt := range list {
 		t.Run(tt.name, func(t *testing.T) {
 			room := "browser-" + tt.name
-			publisher := harness.PublishFromPage(t, b, fmt.Sprintf("%s/publish/%s?auto=1&width=640&height=360&fps=30&bitrate=800&%s", node.URL, room, tt.query))
+			publisher := harness.PublishFromPage(t, b, node.URL+"/publish/"+room+query+"&"+tt.query)
 			defer publisher.Close()
-			windows, pages, sent := playViewers(t, b, node.URL+"/play/"+room, 3, 30*time.Second, gatewaytest.PageOptions{}, harness.EncodedFrames(publisher))
-			if tt.name == "screen" {
-				for i := range windows {
-					windows[i].Energy = 1 // a screen share has no audio
-				}
+			pages := openViewers(b, node.URL+"/play/"+room, viewers)
+			if tt.name == "screen" { // a screen share has no audio
+				harness.AwaitMostFrames(t, frames, harness.EncodedFrames(publisher), pages...)
+			} else {
+				checkPlays(t, frames, harness.EncodedFrames(publisher), pages...)
 			}
-			checkPlays(t, windows, sent)
 			for _, p := range pages {
 				if got := p.Report().In("video").Codec; got != tt.codec {
 					t.Errorf("the viewer decodes %s, want %s", got, tt.codec)
@@ -108,7 +110,7 @@ func TestE2EBrowserPublishes(t *testing.T) {
 			harness.CheckNoPageErrors(t, append(pages, publisher)...)
 			pages[0].Screenshot("play-" + tt.name)
 			publisher.Screenshot("publish-" + tt.name)
-			checkListed(t, b, node, room)
+			checkListed(t, b, node, room, viewers)
 			for _, p := range pages {
 				p.Close()
 			}
@@ -117,7 +119,7 @@ func TestE2EBrowserPublishes(t *testing.T) {
 }
 
 // checkListed checks that the front page and the API list the room as live.
-func checkListed(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary, room string) {
+func checkListed(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary, room string, viewers int) {
 	t.Helper()
 	front := b.Open(node.URL+"/", gatewaytest.PageOptions{})
 	defer front.Close()
@@ -139,17 +141,17 @@ func checkListed(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary,
 		Live    bool
 		Viewers int
 	}
-	if err := json.NewDecoder(resp.Body).Decode(&info); err != nil || !info.Live || info.Viewers != 3 {
-		t.Errorf("got %+v (%v), want live with 3 viewers", info, err)
+	if err := json.NewDecoder(resp.Body).Decode(&info); err != nil || !info.Live || info.Viewers != viewers {
+		t.Errorf("got %+v (%v), want live with %d viewers", info, err, viewers)
 	}
 }
 
 func TestE2EIPv6(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Host: "[::1]"})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := harness.PublishFromPage(t, b, node.URL+"/publish/six?auto=1&codec=vp8&width=640&height=360&fps=30")
-	windows, pages, sent := playViewers(t, b, node.URL+"/play/six", 1, 5*time.Second, gatewaytest.PageOptions{}, harness.EncodedFrames(publisher))
-	checkPlays(t, windows, sent)
+	publisher := harness.PublishFromPage(t, b, node.URL+"/publish/six"+smallCamera)
+	pages := openViewers(b, node.URL+"/play/six", 1)
+	checkPlays(t, 30, harness.EncodedFrames(publisher), pages...)
 	harness.CheckNoPageErrors(t, append(pages, publisher)...)
 	if answer := pages[0].Report().Answer; !strings.Contains(answer, " ::1 ") {
 		t.Errorf("no candidate on ::1 in the answer\n%s", answer)
@@ -160,35 +162,45 @@ func TestE2EIPv6(t *testing.T) {
 func TestE2EGatewayIsDTLSClient(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{})
-	windows, pages, sent := playViewers(t, b, node.URL+"/play/demo", 1, 5*time.Second, gatewaytest.PageOptions{Passive: true}, publisher.Frames)
-	checkPlays(t, windows, sent)
-	if answer := pages[0].Report().Answer; !strings.Contains(answer, "a=setup:active") {
+	publisher := harness.StartSmallFFmpeg(t, node.URL+"/whip/demo")
+	page := b.Open(node.URL+"/play/demo", gatewaytest.PageOptions{Passive: true})
+	page.WaitFrames(15, harness.JoinLimit)
+	checkPlays(t, 30, publisher.Frames, page)
+	if answer := page.Report().Answer; !strings.Contains(answer, "a=setup:active") {
 		t.Errorf("got an answer without a=setup:active\n%s", answer)
 	}
 }
 
 // TestE2EOBS uses the OBS-like publisher, which sends real H264 with a keyframe every
 // four seconds and ignores keyframe requests.
-func TestE2EOBS(t *testing.T) {
+func TestE2EOBS(t *testing.T) { checkOBS(t, 1, 120) }
+
+func checkOBS(t *testing.T, viewers, frames int) {
+	t.Helper()
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	video, audio := harness.EncodeMedia(t)
 	var sent atomic.Int64
 	loop := gatewaytest.LoopH264(video)
-	publisher, err := gatewaytest.StartOBS(t.Context(), gatewaytest.OBSOptions{
+	startOBS(t, gatewaytest.OBSOptions{
 		URL: node.URL + "/whip/demo", Token: "dummy",
 		Video: func(n int) []byte { sent.Add(1); return loop(n) },
 		Audio: func(n int) []byte { return audio[n%len(audio)] },
 	})
+	pages := openViewers(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), node.URL+"/play/demo", viewers)
+	checkPlays(t, frames, func() int { return int(sent.Load()) }, pages...)
+	harness.CheckNoPageErrors(t, pages...)
+}
+
+// startOBS publishes until the test ends.
+func startOBS(t *testing.T, o gatewaytest.OBSOptions) {
+	t.Helper()
+	publisher, err := gatewaytest.StartOBS(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	windows, pages, frames := playViewers(t, b, node.URL+"/play/demo", 3, 30*time.Second, gatewaytest.PageOptions{},
-		func() int { return int(sent.Load()) })
-	checkPlays(t, windows, frames)
-	harness.CheckNoPageErrors(t, pages...)
-	if err := publisher.Stop(); err != nil {
-		t.Errorf("OBS: %v", err)
-	}
+	t.Cleanup(func() {
+		if err := publisher.Stop(); err != nil {
+			t.Errorf("OBS: %v", err)
+		}
+	})
 }

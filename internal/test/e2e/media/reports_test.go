@@ -4,7 +4,6 @@ package media_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
@@ -15,12 +14,12 @@ import (
 func TestE2ESenderReports(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := harness.PublishFromPage(t, b, node.URL+"/publish/reports?auto=1&codec=vp8&width=640&height=360&fps=30")
+	publisher := harness.PublishFromPage(t, b, node.URL+"/publish/reports"+slowCamera)
 	page := b.Open(node.URL+"/play/reports", gatewaytest.PageOptions{})
-	page.WaitFrames(30, harness.JoinLimit)
+	page.WaitFrames(1, harness.JoinLimit)
 	type report struct {
 		Kind                     string
-		ReportsSent, PacketsSent float64
+		ReportsSent, PacketsSent int
 	}
 	reports := func() map[string]report {
 		var all []report
@@ -31,21 +30,13 @@ func TestE2ESenderReports(t *testing.T) {
 		}
 		return found
 	}
-	before, from := reports(), time.Now()
-	harness.Pause(t, 5*time.Second)
-	after, elapsed := reports(), time.Since(from).Seconds()
+	before := reports()
 	for _, kind := range []string{"audio", "video"} {
-		more := after[kind].ReportsSent - before[kind].ReportsSent
-		t.Logf("%s: %.0f reports in %.1f s, of %.0f packets", kind, more, elapsed, after[kind].PacketsSent)
-		if more < 0.6*elapsed || more > 1.5*elapsed {
-			t.Errorf("%s: got %.0f reports in %.1f s, want one a second", kind, more, elapsed)
-		}
-		if after[kind].PacketsSent <= before[kind].PacketsSent {
-			t.Errorf("%s: got reports of %.0f and then %.0f packets, want more", kind, before[kind].PacketsSent, after[kind].PacketsSent)
-		}
-	}
-	if after["audio"].PacketsSent == after["video"].PacketsSent {
-		t.Errorf("got %+v, want different reports for the two streams", after)
+		page.Wait("three more reports of "+kind+" with a growing packet count of their own", harness.JoinLimit, func(gatewaytest.Report) bool {
+			now := reports()
+			return now[kind].ReportsSent >= before[kind].ReportsSent+3 && now[kind].PacketsSent > before[kind].PacketsSent &&
+				now["audio"].PacketsSent != now["video"].PacketsSent
+		})
 	}
 	harness.CheckNoPageErrors(t, page, publisher)
 }

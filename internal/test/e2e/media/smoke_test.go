@@ -52,7 +52,7 @@ func TestE2ESmokeChromium(t *testing.T) {
 		before := page.Report()
 		page.RestartICE()
 		page.Wait("a connection with new ICE credentials", harness.JoinLimit, func(r gatewaytest.Report) bool {
-			return r.State == "connected" && ufrag(r.Answer) != ufrag(before.Answer)
+			return r.State == "connected" && ufrag(r.Answer) != ufrag(before.Answer) && ufrag(r.Offer) != ufrag(before.Offer)
 		})
 		awaitPlayback(viewer, "video/VP8")
 		if got := page.Report().Session; got != before.Session {

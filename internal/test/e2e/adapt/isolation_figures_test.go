@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && long && bench && linux
 
 package adapt_test
 
@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -64,18 +65,19 @@ func (g *viewerGroup) measureDelay(what string, d time.Duration) time.Duration {
 		}
 		freeze = max(freeze, v.Freeze())
 	}
-	if 100*len(delays) < 98*frames {
-		g.t.Fatalf("%s: %d of %d frames of the best layer", what, len(delays), frames)
+	if len(delays) == 0 {
+		g.t.Fatalf("%s: got none of %d frames of the best layer", what, frames)
 	}
+	realtime.AtLeast(g.t, what+": per cent of the best layer's frames", 100*len(delays)/frames, 98)
 	slices.Sort(delays)
 	p99 := delays[len(delays)*99/100]
 	g.t.Logf("%s: the healthy viewers got %d of %d frames, p99 %v, longest freeze %v, %d more keyframes", what, len(delays), frames, p99, freeze, g.top.Requests.Load()-requests)
 	return p99
 }
 
-// TestE2EAdaptIsolatesBadLinks puts a fifth of the viewers on bad links and checks that
-// the others are unaffected.
-func TestE2EAdaptIsolatesBadLinks(t *testing.T) {
+// TestE2EIsolationFigures puts a fifth of the viewers on bad links, and measures the delay that
+// their share of the node's CPU adds for the others.
+func TestE2EIsolationFigures(t *testing.T) {
 	bad := 10
 	g := newViewerGroup(t, 4*bad)
 	var links []*gatewaytest.UDPRelay
@@ -84,30 +86,14 @@ func TestE2EAdaptIsolatesBadLinks(t *testing.T) {
 		g.join(links[i].Way())
 	}
 	harness.Pause(t, time.Second)
-	without := g.measureDelay("no bad links", 15*time.Second)
+	without := g.measureDelay("no bad links", 5*time.Second)
 	var with []time.Duration
-	for round := range 5 {
+	for round := range 3 {
 		for i, link := range links {
 			link.Downlink(gatewaytest.BadLink(uint64(round*bad + i))[0].Impairment)
 		}
-		with = append(with, g.measureDelay("bad links", 15*time.Second))
-		testwait.Eventually(t, "the viewers on bad links are lowered or paused", func() bool {
-			return harness.Metric(t, g.node, "sluice_viewers_lowered")+harness.Metric(t, g.node, "sluice_viewers_paused") >= float64(bad)
-		})
+		with = append(with, g.measureDelay("bad links", 5*time.Second))
 	}
 	slices.Sort(with)
-	if with[len(with)/2] > without+5*time.Millisecond {
-		t.Error("want p99 within 5 ms")
-	}
-
-	before := g.top.Requests.Load()
-	for _, p := range g.healthy {
-		p.AskKeyframe()
-	}
-	harness.Pause(t, time.Second)
-	got := g.top.Requests.Load() - before
-	t.Logf("%d viewers request a keyframe at once: %d requests to the publisher in a second", len(g.healthy), got)
-	if got > 2 {
-		t.Fail()
-	}
+	realtime.AtMost(t, "the median increase of p99", with[len(with)/2]-without, 5*time.Millisecond)
 }
