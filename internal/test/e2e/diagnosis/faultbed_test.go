@@ -3,7 +3,6 @@
 package diagnosis_test
 
 import (
-	"math/rand/v2"
 	"net/netip"
 	"regexp"
 	"strconv"
@@ -129,7 +128,7 @@ func stripNALUnits(frame func(int) []byte, kinds string) func(int) []byte {
 // it.
 func emulateLink(t *testing.T, r *loggedNode, o *peerOptions) *gatewaytest.UDPRelay {
 	t.Helper()
-	link := gatewaytest.NewUDPRelay(t, r.Sessions().MediaAddr(), rand.Uint64(), nil, nil)
+	link := gatewaytest.NewUDPRelay(t, r.Sessions().MediaAddr(), 1, nil, nil)
 	o.answer = rewriteCandidatePort("udp", link.Addr.Port())
 	return link
 }

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -123,12 +122,9 @@ func lateFaults() map[string]func(*testing.T, *faultBed, string) causeProbe {
 			t.Helper()
 			p := publishPadded(t, b.loggedNode, room, peerOptions{})
 			b.waitLive(t, room)
-			other, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-			if err != nil {
-				t.Fatal(err)
-			}
+			other := listenUDP(t)
 			t.Cleanup(func() { _ = other.Close() })
-			p.wire.moved.Store(other)
+			p.wire.moved.Store(&other)
 			return b.sessionProbe(t, p)
 		},
 		"old-answer": func(t *testing.T, b *faultBed, room string) causeProbe {

@@ -9,6 +9,10 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/realtime"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // interimCauses lists, by fault ID, causes that are correct until the listed one can be
@@ -25,8 +29,13 @@ type diagnosis struct {
 	other []string      // wrong causes reported earlier
 }
 
-func (v *diagnosis) isCorrect() bool {
-	return v.took > 0 && v.took <= v.after+maxDetectionDelay && len(v.other) == 0
+func (v diagnosis) isCorrect() bool { return v.took > 0 && len(v.other) == 0 }
+
+func (v diagnosis) String() string {
+	if v.took == 0 {
+		return fmt.Sprintf("%s: got the causes %q, want %s", v.id, v.other, v.cause)
+	}
+	return fmt.Sprintf("%s: got %s after %v, and before it %q", v.id, v.cause, v.took.Round(time.Millisecond), v.other)
 }
 
 // observe polls the probe until it reports the fault's cause or the time is up.
@@ -35,10 +44,11 @@ func (f listedFault) observe(probe causeProbe) diagnosis {
 	startTime := time.Now()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for ; time.Since(startTime) < f.after+2*maxDetectionDelay; <-tick.C {
+	for ; time.Since(startTime) < f.after+testwait.HangGuard; <-tick.C {
+		asked := time.Since(startTime)
 		cause := probe()
 		if cause == f.cause {
-			v.took = max(time.Since(startTime), 1)
+			v.took = max(asked, 1)
 			return v
 		}
 		if cause != "" && !slices.Contains(v.other, cause) && !slices.Contains(interimCauses[f.id], cause) {
@@ -48,50 +58,55 @@ func (f listedFault) observe(probe causeProbe) diagnosis {
 	return v
 }
 
-// TestE2EFaults injects all listed faults at once, each with its own clients. At least
-// 95 % must be diagnosed within 5 s, with the right cause and no other. With -short it
-// injects twelve.
-func TestE2EFaults(t *testing.T) {
-	b := newFaultBed(t)
-	inject := injections()
-	var results []diagnosis
-	var mu sync.Mutex // guards results
-	var watching sync.WaitGroup
-	t.Cleanup(watching.Wait)
-	for _, f := range listFaults(t) {
-		if testing.Short() && !f.short {
-			continue
+// needsTCP reports whether the fault's client uses ICE-TCP, for which pion needs real sockets.
+func (f listedFault) needsTCP() bool { return strings.HasPrefix(f.id, "tcp-") }
+
+// TestListedFaults requires that each fault is diagnosed within 5 s, with the right cause and no
+// other. With -short it injects twelve.
+func TestListedFaults(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		faults := slices.DeleteFunc(listFaults(t), func(f listedFault) bool { return f.needsTCP() || testing.Short() && !f.short })
+		for _, v := range diagnose(t, faults) {
+			if !v.isCorrect() || v.took > v.after+maxDetectionDelay {
+				t.Errorf("%v; want only that cause, within %v", v, v.after+maxDetectionDelay)
+			}
 		}
-		if inject[f.id] == nil {
-			t.Errorf("%s: no injector", f.id)
-			continue
-		}
-		probe := inject[f.id](t, b, f.id)
-		watching.Go(func() {
-			v := f.observe(probe)
-			mu.Lock()
-			defer mu.Unlock()
-			results = append(results, v)
-		})
-	}
-	watching.Wait()
-	reportDiagnoses(t, results)
+	})
 }
 
-func reportDiagnoses(t *testing.T, results []diagnosis) {
-	t.Helper()
-	var table strings.Builder
-	right := 0
-	for _, v := range results {
-		mark := "wrong"
-		if v.isCorrect() {
-			mark = "right"
-			right++
+func TestE2ETCPFaults(t *testing.T) {
+	machine := realtime.Watch(t)
+	for _, v := range diagnose(t, tcpFaults(t)) {
+		if !v.isCorrect() {
+			machine.Errorf("%v", v)
 		}
-		fmt.Fprintf(&table, "%-22s %-9s %-20s %s after %5.1f s %v\n", v.id, v.role, v.cause, mark, v.took.Seconds(), v.other)
 	}
-	t.Logf("%d of %d faults were diagnosed correctly in time\n%s", right, len(results), table.String())
-	if right*100 < len(results)*95 {
-		t.Errorf("want at least 95 %%")
+}
+
+func tcpFaults(t *testing.T) []listedFault {
+	t.Helper()
+	return slices.DeleteFunc(listFaults(t), func(f listedFault) bool { return !f.needsTCP() })
+}
+
+// diagnose injects the faults into the same nodes, each with its own clients, and observes them
+// at the same time.
+func diagnose(t *testing.T, faults []listedFault) []diagnosis {
+	t.Helper()
+	b, inject := newFaultBed(t), injections()
+	results := make([]diagnosis, len(faults))
+	var watching sync.WaitGroup
+	t.Cleanup(watching.Wait)
+	for i, f := range faults {
+		if inject[f.id] == nil {
+			t.Fatalf("%s: no injector", f.id)
+		}
+		probe := inject[f.id](t, b, f.id)
+		watching.Go(func() { results[i] = f.observe(probe) })
 	}
+	watching.Wait()
+	for _, v := range results {
+		t.Log(v)
+	}
+	return results
 }

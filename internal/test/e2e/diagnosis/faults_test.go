@@ -23,7 +23,7 @@ import (
 )
 
 // maxDetectionDelay is the time within which a detectable fault must be diagnosed.
-// TestE2EFaults enforces it; tests under the race detector allow more.
+// TestListedFaults enforces it.
 const maxDetectionDelay = 5 * time.Second
 
 // fault describes a session fault and its expected diagnosis.
@@ -288,7 +288,7 @@ func closePeer(t *testing.T, p *peer) *peer {
 }
 
 // TestFaults checks that the cause of each fault appears in the session's status with
-// advice, in the log and as a metric label. TestE2EFaults measures accuracy and delay
+// advice, in the log and as a metric label. TestListedFaults checks accuracy and delay
 // over many more faults.
 func TestFaults(t *testing.T) {
 	t.Parallel()

@@ -31,6 +31,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // Kinds of datagrams that a faultyConn can drop.
@@ -53,7 +54,7 @@ type pathFaults struct {
 	// in and out report whether to drop a datagram from or to the node.
 	in, out atomic.Pointer[func([]byte) bool]
 	// moved, once set, sends everything except STUN, which is dropped.
-	moved atomic.Pointer[net.UDPConn]
+	moved atomic.Pointer[net.PacketConn]
 }
 
 func filterDrops(f *atomic.Pointer[func([]byte) bool], b []byte) bool {
@@ -89,7 +90,7 @@ func (c faultyConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	case c.drops(b), filterDrops(&c.wire.out, b), moved != nil && b[0] < 4:
 		return len(b), nil
 	case moved != nil:
-		return moved.WriteTo(b, addr)
+		return (*moved).WriteTo(b, addr)
 	}
 	return c.PacketConn.WriteTo(b, addr)
 }
@@ -222,6 +223,16 @@ func codecsNamed(names []string) (list []gatewaytest.Codec) {
 	return list
 }
 
+// listenUDP opens a client's socket on the test's network.
+func listenUDP(t *testing.T) net.PacketConn {
+	t.Helper()
+	socket, err := sim.ClientEnv(t).ListenUDP("udp4", netip.MustParseAddrPort("127.0.0.1:0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return socket
+}
+
 // newPeer creates a peer that has not sent an offer yet.
 func newPeer(t *testing.T, o peerOptions) *peer {
 	t.Helper()
@@ -233,12 +244,8 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 	if o.out != nil {
 		p.wire.out.Store(&o.out)
 	}
-	socket, err := sim.ClientEnv(t).ListenUDP("udp4", netip.MustParseAddrPort("127.0.0.1:0"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	quiet := &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
-	mux := webrtc.NewICEUDPMux(quiet.NewLogger("mux"), faultyConn{socket, &p.lose, &p.wire})
+	mux := webrtc.NewICEUDPMux(quiet.NewLogger("mux"), faultyConn{listenUDP(t), &p.lose, &p.wire})
 	settings := sim.Settings(t)
 	settings.LoggerFactory = quiet
 	settings.SetIncludeLoopbackCandidate(true)
@@ -269,6 +276,7 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 		registry.Add(o.wrap)
 	}
 	api := webrtc.NewAPI(webrtc.WithMediaEngine(engine), webrtc.WithSettingEngine(settings), webrtc.WithInterceptorRegistry(registry))
+	var err error
 	p.pc, err = api.NewPeerConnection(webrtc.Configuration{})
 	if err != nil {
 		t.Fatal(err)
@@ -392,7 +400,7 @@ func (p *peer) waitConnected(t *testing.T) *peer {
 	select {
 	case <-p.up:
 		return p
-	case <-time.After(45 * time.Second): // a busy machine
+	case <-time.After(testwait.HangGuard):
 		t.Fatal("the peer does not connect")
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -27,10 +27,12 @@ type healthyPublisher struct {
 	start func(t *testing.T, base string, b *gatewaytest.Browser, clients *gatewaytest.Namespace)
 }
 
-// TestE2EHealthyMinute plays each publisher in Chromium for a minute. No session may have a
-// cause at any time.
-func TestE2EHealthyMinute(t *testing.T) {
-	for _, p := range []healthyPublisher{
+// minFrameRate is what a healthy viewer decodes at least, in frames per second.
+const minFrameRate = 10
+
+// commonPublishers returns the clients that most users publish with.
+func commonPublishers() []healthyPublisher {
+	return []healthyPublisher{
 		{"ffmpeg", false, func(t *testing.T, base string, _ *gatewaytest.Browser, _ *gatewaytest.Namespace) {
 			t.Helper()
 			gatewaytest.StartFFmpeg(t, base+"/whip/demo", gatewaytest.FFmpegOptions{Size: "320x180"})
@@ -41,24 +43,34 @@ func TestE2EHealthyMinute(t *testing.T) {
 			gatewaytest.StartGStreamer(t, clients, base+"/whip/demo", "", "H264")
 		}},
 		{"Chromium", false, browserPublisher("h264")},
-	} {
-		t.Run(p.name, func(t *testing.T) { p.playsWithoutCause(t, testwait.Size(10*time.Second, time.Minute)) })
 	}
 }
 
-// TestE2EKeyframesFromPictureData plays streams whose keyframes and frame ends the node has
-// to find in the picture data.
-func TestE2EKeyframesFromPictureData(t *testing.T) {
-	for _, p := range []healthyPublisher{
+// pictureDataPublishers returns clients whose keyframes and frame ends the node has to find in
+// the picture data.
+func pictureDataPublishers() []healthyPublisher {
+	return []healthyPublisher{
 		{"markers on parameter sets", false, publishStrayMarkers},
 		{"AV1 from Chromium", false, browserPublisher("av1")},
 		{"VP9 from Chromium", false, browserPublisher("vp9")},
-	} {
+	}
+}
+
+func TestE2EHealthyPublishers(t *testing.T) {
+	for _, p := range commonPublishers() {
+		t.Run(p.name, func(t *testing.T) { p.playsWithoutCause(t, 10*time.Second) })
+	}
+}
+
+func TestE2EKeyframesFromPictureData(t *testing.T) {
+	for _, p := range pictureDataPublishers() {
 		t.Run(p.name, func(t *testing.T) { p.playsWithoutCause(t, 5*time.Second) })
 	}
 }
 
-func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) {
+// playsWithoutCause plays the publisher in Chromium for at least length, and returns what it
+// decoded. No session may have a cause at any time.
+func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) harness.PlaybackWindow {
 	t.Helper()
 	options := gatewaytest.BinaryOptions{Flags: []string{"--open", "--turn", "off"}}
 	var clients *gatewaytest.Namespace
@@ -69,13 +81,15 @@ func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) 
 	}
 	node := gatewaytest.StartBinary(t, options)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: clients})
+	machine := realtime.Watch(t)
 	p.start(t, node.URL, b, clients)
 	viewer := b.Open(node.URL+"/play/demo", gatewaytest.PageOptions{})
+	viewer.Resize(320, 240) // less to draw
 	before := viewer.WaitFrames(30, harness.JoinLimit)
 	harness.Pause(t, length)
-	if w := harness.WindowBetween(before, viewer.Report()); w.Rate() < 10 {
-		t.Errorf("got %.1f frames/s, want 10 or more", w.Rate())
-	}
+	after := viewer.Wait("more frames", harness.JoinLimit, func(r gatewaytest.Report) bool {
+		return harness.WindowBetween(before, r).Frames >= int(minFrameRate*length.Seconds())
+	})
 	// The node logs the first appearance of every cause.
 	log := node.Output()
 	if !slices.ContainsFunc(log, func(line string) bool { return strings.Contains(line, "publication started") }) {
@@ -83,9 +97,10 @@ func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) 
 	}
 	for _, line := range log {
 		if strings.Contains(line, "session has a problem") || strings.Contains(line, "session ended") {
-			t.Errorf("got %s, want no cause", line)
+			machine.Errorf("got %s, want no cause", line)
 		}
 	}
+	return harness.WindowBetween(before, after)
 }
 
 func browserPublisher(codec string) func(*testing.T, string, *gatewaytest.Browser, *gatewaytest.Namespace) {

@@ -1,4 +1,4 @@
-//go:build long
+//go:build e2e && long
 
 package diagnosis_test
 
@@ -17,12 +17,19 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestHealthyTrafficHasNoCause runs realistic publishers and their viewers for 10
-// minutes. No cause may appear in a session's status, the log or the metrics.
+// virtual minutes. No cause may appear in a session's status, the log or the metrics.
 func TestHealthyTrafficHasNoCause(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, runHealthyTraffic)
+}
+
+func runHealthyTraffic(t *testing.T) {
+	t.Helper()
 	const length = 10 * time.Minute
 	r := newLoggedNode(t)
 	h264 := loopClip(t, "gop300.h264")

@@ -141,10 +141,7 @@ func refusedByRelay(role session.Role, login func(r *loggedNode, username, passw
 // allocate requests a TURN allocation that lasts until the test ends.
 func allocate(t *testing.T, server, username, password string) error {
 	t.Helper()
-	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := listenUDP(t)
 	client, err := turn.NewClient(&turn.ClientConfig{TURNServerAddr: server, Username: username, Password: password, Conn: conn})
 	if err != nil {
 		t.Fatal(err)

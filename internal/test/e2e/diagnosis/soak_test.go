@@ -1,0 +1,14 @@
+//go:build e2e && long && soak && linux
+
+package diagnosis_test
+
+import (
+	"testing"
+	"time"
+)
+
+func TestE2EHealthyMinute(t *testing.T) {
+	for _, p := range commonPublishers() {
+		t.Run(p.name, func(t *testing.T) { p.playsWithoutCause(t, time.Minute) })
+	}
+}
