@@ -64,11 +64,15 @@ func TestOwnerDrains(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
 		c := startCluster(t)
 		e := c.publish(t, c.nodes[1], c.StreamKey().Secret)
+		atEntry := watch(t, c.nodes[1], "H264")
+		e.wantConnected(t, 3*time.Second, true)
+		received(t, atEntry)
 		c.Set(`{"locked":true}`)
 		c.Call("", "POST", "/v1/nodes/self/drain", admin, `{"deadline":"2m"}`)
 		e.wantConnected(t, 10*time.Second, true)
 		c.WantText(c.Call("", "GET", "/v1/nodes/self/drain", admin, ""), `"drained"`)
 		wantEveryFrame(t, c.viewer)
+		wantEveryFrame(t, atEntry)
 	})
 }
 
@@ -137,7 +141,11 @@ func TestOwnerFails(t *testing.T) {
 			sim.Run(t, func(t *testing.T) {
 				c := startCluster(t)
 				e := c.publish(t, c.nodes[1], c.StreamKey().Secret)
+				listeners := []*gatewaytest.Viewer{watch(t, c.nodes[1], "opus"), watch(t, c.nodes[2], "opus")}
 				time.Sleep(time.Second)
+				if status := c.Node.Registry().Status(); status.Leader != c.Node.Registry().Self().Node {
+					t.Fatalf("got the leader %s, want the owner, whose loss takes longest", status.Leader)
+				}
 				if fault == "crash" {
 					c.hosts[0].Crash()
 				} else {
@@ -146,6 +154,11 @@ func TestOwnerFails(t *testing.T) {
 				e.wantConnected(t, 15*time.Second, true)
 				if _, pause := received(t, c.viewer); pause > 3*time.Second+gop*frameTime {
 					t.Errorf("got a pause of %v, want at most 3 s and a keyframe interval", pause)
+				}
+				for i, v := range listeners {
+					if _, pause := received(t, v); pause > 3*time.Second {
+						t.Errorf("node %d: got a pause of %v in the audio, want at most 3 s", i+1, pause)
+					}
 				}
 			})
 		})

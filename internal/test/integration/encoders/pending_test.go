@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -124,5 +125,26 @@ func TestOnlyAdmissionKeepsAConnection(t *testing.T) {
 			t.Error("requests without credentials have kept a connection to TURN open")
 		}
 		e.wantConnected(t, time.Second, true)
+	})
+}
+
+func TestOversizedRTSPRequestsAreRefusedAtOnce(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		fixture.Start(t, func(c *gateway.Config) { c.RTSP = rtspPort })
+		options, long := "OPTIONS rtsp://"+rtspPort+"/ RTSP/1.0\r\nCSeq: 1\r\n", strings.Repeat("a", 64<<10)
+		for name, input := range map[string]string{
+			"request line":   "OPTIONS /" + long,
+			"request header": options + "A: " + long,
+			"request body":   options + "Content-Length: 4000000000\r\n\r\n",
+			"requests":       strings.Repeat(options+"A: "+long[:1000]+"\r\n\r\n", 66),
+		} {
+			c := opening{address: rtspPort}.send(t)
+			_, _ = io.WriteString(c, input) // the node need not read it all
+			time.Sleep(3 * time.Second)
+			if isOpen(c) {
+				t.Errorf("%s: the connection is still open after 3 s", name)
+			}
+		}
 	})
 }
