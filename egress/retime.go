@@ -3,8 +3,10 @@ package egress
 import "time"
 
 const (
-	// retimedSpeed is how many times faster than real time a retimed backlog is sent and played.
-	retimedSpeed = 4
+	// retimedSpeed is how many times faster than real time a retimed backlog is sent and played,
+	// unless it would then take longer than maxRetimedStart to reach the live frames.
+	retimedSpeed    = 4
+	maxRetimedStart = 2 * time.Second
 	// maxRetimed exceeds the length of any cache. A longer span is a jump in the timestamps.
 	maxRetimed = 15 * time.Second
 )
@@ -23,6 +25,7 @@ func (s *Stream) RetimeStart() {
 // schedule says when the frames of a retimed backlog are due. The zero value delays nothing.
 type schedule struct {
 	first    uint32 // incoming timestamp of the first frame
+	speed    time.Duration
 	from, to time.Time
 }
 
@@ -33,8 +36,9 @@ func (c *catchup) retime(b *binding, p *Packet, now time.Time) {
 	}
 	ticks := max(b.overlap.ticks, int32(c.newest-p.Timestamp))
 	if age := c.duration(uint32(ticks)); age < maxRetimed {
-		b.overlap = overlap{p.Timestamp, ticks, retimedSpeed}
-		c.schedule = schedule{p.Timestamp, now, now.Add(age / (retimedSpeed - 1))}
+		speed := max(retimedSpeed, 2+age/maxRetimedStart)
+		b.overlap = overlap{p.Timestamp, ticks, int32(speed)}
+		c.schedule = schedule{p.Timestamp, speed, now, now.Add(age / (speed - 1))}
 	}
 }
 
@@ -42,5 +46,5 @@ func (c *catchup) retime(b *binding, p *Packet, now time.Time) {
 func (c *catchup) isDue(now time.Time) bool {
 	s := &c.schedule
 	since := int32(c.first().Timestamp - s.first)
-	return !now.Before(s.to) || since <= 0 || c.duration(uint32(since))/retimedSpeed <= now.Sub(s.from)
+	return !now.Before(s.to) || since <= 0 || c.duration(uint32(since))/s.speed <= now.Sub(s.from)
 }

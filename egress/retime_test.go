@@ -8,12 +8,12 @@ import (
 
 func TestRetimedStartFollowsArrivalTimes(t *testing.T) {
 	// A keyframe arrives while the longest backlog is being sent.
-	for _, age := range []time.Duration{10 * time.Millisecond, time.Second, 3900 * time.Millisecond} {
+	for _, age := range []time.Duration{10 * time.Millisecond, time.Second, 3900 * time.Millisecond, 9 * time.Second} {
 		t.Run(age.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				plane, v, client := start(t, gcm, defaultStreams())
 				defer plane.Close()
-				l, cam := newLink(client, 0, time.Hour), newCamera(0.8e6, 120)
+				l, cam := newLink(client, 0, time.Hour), newCamera(0.8e6, max(120, int(age/time.Second+1)*30))
 				v.Stream("video").RetimeStart()
 				runCatchup(t, v, l, cam, videoFormat, age, 3*time.Second)
 				last, frames := l.delivered[len(l.delivered)-1], 0

@@ -151,8 +151,8 @@ func TestNewSessionResumes(t *testing.T) {
 	}
 	id := path.Base(old.Location())
 	n.layerEvents(t, id)(`[{"rid":"source",`, `"selected":true,"codec":"VP9"},{"rid":"t180v"`)
-	if got := n.endpoint.Resume(id); got != "" {
-		t.Errorf("got %q for a viewer on the best layer, want nothing", got)
+	if got := n.endpoint.Resume(id); got != "" && got != "e30" { // {} in base64, once the viewer has connected
+		t.Errorf("got %q for a viewer on the best layer, want no state", got)
 	}
 	testwait.Eventually(t, "the layer to be selected", func() bool {
 		response, err := n.Client.Post(n.URL+"/s/"+id+"/layer", "application/json", strings.NewReader(`{"rid":"t180v"}`))

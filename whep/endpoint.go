@@ -141,7 +141,6 @@ func (e *Endpoint) open(
 	defer close(opened)
 	v := newViewer(video)
 	v.budget, v.speakers, v.latency = req.query.budget, req.query.speakers, req.query.latency
-	v.smooth = req.latency == LatencySmooth
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
 		Session: session.PublicID(setup.ID),
 		Ended: func() {
@@ -178,7 +177,10 @@ func (e *Endpoint) open(
 	setup.Connected = func(media *egress.Viewer, sections []session.ViewerSection) {
 		v.connected(media)
 		profile.connected(media, sections)
-		req.latency.apply(media.Stream("video"), req.query.resumed)
+		v.retimesStart.Store(req.latency.retimesStart(req.query, sections))
+		// A resumed session keeps the publisher's timestamps, by which the player finds the frame
+		// that its old session shows.
+		req.latency.apply(media.Stream("video"), v.retimesStart.Load() && !req.query.resumed)
 		sub.Start(sink("audio", media, sections), sink("video", media, sections))
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return profile.diagnose(sub, now) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/session"
 )
 
 // Latency is a viewer's choice between low delay and smooth playback. A session keeps the
@@ -58,10 +59,27 @@ func (l Latency) setHeader(h http.Header) {
 	}
 }
 
-// apply sets up a viewer's video stream, which may be nil. A resumed session keeps the publisher's
-// timestamps, by which the player finds the frame that its old session shows.
-func (l Latency) apply(video *egress.Stream, resumed bool) {
-	if l == LatencySmooth && video != nil && !resumed {
+// retimesStart reports whether a session needs [egress.Stream.RetimeStart]. With smooth, its buffer
+// depends on that. With auto, a browser needs it to hold the picture back for the sound. Browsers
+// are the players that negotiate the playout delay.
+func (l Latency) retimesStart(q offerQuery, sections []session.ViewerSection) bool {
+	switch {
+	case l == LatencySmooth:
+		return true
+	case l == LatencyLowest, q.budget != "":
+		return false
+	}
+	var hasAudio, isBrowser bool
+	for _, s := range sections {
+		hasAudio = hasAudio || s.Kind == "audio"
+		isBrowser = isBrowser || s.Extensions[egress.ExtensionPlayoutDelay] != 0
+	}
+	return hasAudio && isBrowser
+}
+
+// apply sets up a viewer's video stream, which may be nil.
+func (l Latency) apply(video *egress.Stream, retime bool) {
+	if retime && video != nil {
 		video.RetimeStart()
 	}
 	if least, most, ok := l.playoutDelay(); ok && video != nil {

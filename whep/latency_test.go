@@ -37,8 +37,8 @@ func TestLatency(t *testing.T) {
 		if _, next, _ := n.endpoint.Target(path.Base(s.Location())); got != want.extension || next.Get("latency") != want.afterMove {
 			t.Errorf("?%s: got the playout delay %q and the query %v for a move, want %+v", query, got, next, want)
 		}
-		if state := n.endpoint.Resume(path.Base(s.Location())); (state != "") != (got == smooth) {
-			t.Errorf("?%s: got %q to resume with, want a value only if it is smooth", query, state)
+		if state := n.endpoint.Resume(path.Base(s.Location())); (state != "") != (got == smooth || query == "latency=auto") {
+			t.Errorf("?%s: got %q to resume with, want a value only if its start is retimed", query, state)
 		}
 	}
 }

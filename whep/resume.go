@@ -37,7 +37,7 @@ func (e *Endpoint) Resume(id string) string {
 		return ""
 	}
 	state := formatResume(v.sub.Resume())
-	if state == "" && v.smooth { // see Latency.apply
+	if state == "" && v.retimesStart.Load() { // any value keeps the next session from being retimed
 		return base64.RawURLEncoding.EncodeToString([]byte("{}"))
 	}
 	return state

@@ -2,6 +2,7 @@ package whep
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/session"
@@ -20,7 +21,7 @@ type viewer struct {
 	speakers bool
 	latency  Latency
 
-	smooth bool // by the query or by the room's setting
+	retimesStart atomic.Bool // see Latency.retimesStart; false until the viewer has connected
 
 	// steerMu is held from the admission of a steering request until it is applied.
 	steerMu sync.Mutex
