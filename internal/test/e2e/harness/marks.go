@@ -5,6 +5,7 @@ package harness
 import (
 	_ "embed" // the script
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -26,6 +27,21 @@ func MarkOffsets(page *gatewaytest.Page, from time.Time, length, window time.Dur
 		}
 	}
 	return windows
+}
+
+// AwaitMarkOffsets waits for the first n flashes since from that have a beep, and returns how long
+// after each its beep was played.
+func AwaitMarkOffsets(t *testing.T, page *gatewaytest.Page, from time.Time, n int) (offsets []time.Duration) {
+	t.Helper()
+	const forever = time.Hour
+	for deadline := from.Add(time.Duration(n)*time.Second + JoinLimit); len(offsets) < n; {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s: timed out with %d of %d marks", page.URL, len(offsets), n)
+		}
+		Pause(t, 250*time.Millisecond)
+		offsets = MarkOffsets(page, from, forever, forever)[0]
+	}
+	return offsets[:n]
 }
 
 // marks returns when a page played its "flashes" or "beeps", as times since from.

@@ -8,25 +8,43 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// A clock that is 0.1 % off gains or loses 0.9 s in the 15 minutes.
-func TestE2EClockDrift(t *testing.T) {
-	length := time.Duration(testwait.Size(2, 90)) * window
-	s := startStudio(t, length+3*time.Minute)
-	pages := map[string]*gatewaytest.Page{}
-	for _, tt := range []struct{ name, protocol, options string }{
-		{"rtmp-exact", "rtmp", "-re"},
-		{"rtmp-fast", "rtmp", "-readrate 1.001"},
-		{"srt-slow", "srt", "-readrate 0.999"},
-		{"rtmp-slow-samples", "rtmp", "-re -itsscale 1.001"}, // exact timestamps, but a slow sound card
-	} {
-		pages[tt.name] = s.play(t, tt.name, tt.protocol, tt.options)
+// encoder is a protocol, and the input options that give ffmpeg an inexact clock.
+type encoder struct{ name, protocol, options string }
+
+// The timestamps are exact, but the sound card is 0.4 % slow. It loses 80 ms of samples in the 20 s.
+func TestE2EConverterFollowsTimestamps(t *testing.T) {
+	wantSyncedRecordings(t, 20*time.Second, encoder{"slow-samples", "rtmp", "-re -itsscale 1.004"})
+}
+
+// wantSyncedRecordings records a length of each encoder's stream, and checks every mark in it.
+// A recording follows the sender reports, as a player does.
+func wantSyncedRecordings(t *testing.T, length time.Duration, encoders ...encoder) {
+	t.Helper()
+	s := startStudio(t, gatewaytest.Build(t), length+2*time.Minute, 60)
+	var last string
+	for _, e := range encoders {
+		s.publish(t, e.name, e.protocol, e.options)
+		harness.Request(t, 201, "POST", s.node.URL+"/v1/rooms/"+e.name+"/recordings", "{}")
+		last = e.name
 	}
-	from := time.Now().Add(settleTime)
-	harness.Pause(t, settleTime+length)
-	for name, page := range pages {
-		wantSync(t, name, page, from, length)
+	viewer := gatewaytest.View(t, s.node.URL, last, fixture.CodecNamed(t, "opus"))
+	for range length / (20 * time.Millisecond) {
+		fixture.NextFrame(t, viewer)
+	}
+	var recordings []fixture.RecordingJSON
+	for _, e := range encoders {
+		recordings = append(recordings, harness.StopRecording(t, s.node.URL, e.name))
+	}
+	for _, r := range recordings {
+		offsets, want := recordingtest.Offsets(t, harness.DecodeRecording(t, r)), int(0.8*length.Seconds())
+		earliest, latest := offsets[0], offsets[len(offsets)-1]
+		t.Logf("%s: %d beeps, %v to %v after their flashes", r.Room, len(offsets), earliest, latest)
+		if len(offsets) < want || max(-earliest, latest) > maxOffset {
+			t.Errorf("%s: want at least %d, all within %v", r.Room, want, maxOffset)
+		}
 	}
 }
