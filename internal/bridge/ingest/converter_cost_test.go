@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -63,8 +64,6 @@ func TestE2EConverterCost(t *testing.T) {
 	}
 	slices.Sort(delays)
 	delay, percent := delays[len(delays)/2], 100*float64(childrenCPU()-before)/float64(time.Since(began))
-	t.Logf("AAC to Opus: a median delay of %v, and %.1f %% of a core for ffmpeg", delay, percent)
-	if delay > 60*time.Millisecond || percent > 3 {
-		t.Error("want at most 60 ms and 3 %")
-	}
+	realtime.AtMost(t, "median delay from AAC to Opus", delay, 60*time.Millisecond)
+	realtime.AtMost(t, "percent of a core for ffmpeg", percent, 3)
 }

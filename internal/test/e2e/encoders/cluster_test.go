@@ -9,14 +9,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// forwardedShow is ffmpeg publishing through a node that does not own the room, with viewers on all nodes.
+// forwardedShow is ffmpeg publishing by SRT through a node that does not own the room, with viewers on all nodes.
 type forwardedShow struct {
 	owner   *gatewaytest.Member // also the leader, whose loss takes longest
 	encoder *gatewaytest.Process
@@ -42,18 +42,18 @@ func numberedVideo(t *testing.T) string {
 	return file + ".mp4"
 }
 
-func startForwardedShow(t *testing.T, protocol string) (s forwardedShow) {
+func startForwardedShow(t *testing.T) (s forwardedShow) {
 	t.Helper()
 	ffmpeg, video := gatewaytest.FFmpegs(t)[0], numberedVideo(t)
-	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Flags: []string{"--rtmp", ":1935", "--srt", ":8890", "--relay", "always", "--ffmpeg", ffmpeg}})
+	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Flags: []string{"--srt", ":8890", "--relay", "always", "--ffmpeg", ffmpeg}})
 	s.owner = c.Leader()
 	room := harness.ClaimRoomOn(t, c, s.owner, "show")
 	entry, err := url.Parse(harness.OtherNodes(c, s.owner)[0].URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	output := map[string]string{"rtmp": "flv rtmp://" + entry.Hostname() + "/", "srt": "mpegts srt://" + entry.Hostname() + ":8890?streamid=publish:"}[protocol]
-	args := append([]string{"-re", "-i", video}, strings.Fields("-re -f lavfi -i sine -nostdin -v error -c:v copy -c:a aac -f "+output+room)...)
+	output := "srt://" + entry.Hostname() + ":8890?streamid=publish:" + room
+	args := append([]string{"-re", "-i", video}, strings.Fields("-re -f lavfi -i sine -nostdin -v error -c:v copy -c:a aac -f mpegts "+output)...)
 	s.encoder = gatewaytest.StartProcess(t, "ffmpeg", exec.Command(ffmpeg, args...), nil)
 	hasSession := func(n *gatewaytest.Member, role string) bool {
 		count, err := n.Metric(t.Context(), "sluice_sessions", role)
@@ -66,48 +66,25 @@ func startForwardedShow(t *testing.T, protocol string) (s forwardedShow) {
 		s.viewers = append(s.viewers, seen)
 		return !slices.ContainsFunc(c.Nodes, func(n *gatewaytest.Member) bool { return !hasSession(n, "viewer") })
 	})
-	harness.Pause(t, 3*harness.SettleTime)
 	return s
 }
 
-// survive returns what the viewers received around a fault. It goes on for longer than the
-// entry node would keep an encoder that has no session.
-func (s forwardedShow) survive(t *testing.T, fault func()) harness.PlaybackSummary {
-	t.Helper()
-	from, first := time.Now(), s.viewers[0].Last()
-	harness.Pause(t, harness.SettleTime)
-	fault()
-	harness.Pause(t, 15*time.Second)
-	if !s.encoder.Running() { // it never reconnects
-		t.Fatalf("ffmpeg has ended: %v", s.encoder.Err())
-	}
-	to, studio := time.Now().Add(-harness.SettleTime), &gatewaytest.Studio{}
-	for n, at := first, from; at.Before(to); n, at = n+1, at.Add(time.Second/30) {
-		studio.Sent.Saw(n, at)
-	}
-	sum := harness.SummarizePlayback(t, from, to, harness.Audience{Studio: studio, Seen: s.viewers})
-	t.Log(sum)
-	return sum
-}
-
-func TestE2EOwnerDrains(t *testing.T) {
-	for _, protocol := range []string{"rtmp", "srt"} {
-		t.Run(protocol, func(t *testing.T) {
-			s := startForwardedShow(t, protocol)
-			if sum := s.survive(t, func() { t.Log("drained in", s.owner.Stop(harness.JoinLimit)) }); sum.Missing > 0 {
-				t.Errorf("got %d missing frames, want none", sum.Missing)
-			}
-		})
-	}
-}
-
+// ffmpeg never reconnects, so the entry node must keep its connection and find the stream a new
+// owner. TestOwnerFails and TestOwnerDrains, in integration/encoders, check the pauses.
 func TestE2EOwnerIsKilled(t *testing.T) {
-	for _, protocol := range []string{"rtmp", "srt"} {
-		t.Run(protocol, func(t *testing.T) {
-			s := startForwardedShow(t, protocol)
-			if sum := s.survive(t, s.owner.Kill); sum.Pause > 4*time.Second {
-				t.Errorf("got the pauses %v, want at most 3 s and a keyframe interval of 1 s", sum.Pauses)
-			}
-		})
+	t.Parallel()
+	const frames = 90 // more than can be on their way
+	s := startForwardedShow(t)
+	machine := realtime.Watch(t)
+	s.owner.Kill()
+	newest := 0
+	for _, seen := range s.viewers {
+		newest = max(newest, seen.Last())
 	}
+	gatewaytest.Eventually(t, "each viewer gets new frames", func() bool {
+		if !s.encoder.Running() {
+			machine.Fatalf("ffmpeg has ended: %v", s.encoder.Err())
+		}
+		return !slices.ContainsFunc(s.viewers, func(seen *gatewaytest.Reel) bool { return seen.Last() < newest+frames })
+	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -79,9 +80,7 @@ func TestE2EIngestCost(t *testing.T) {
 		}
 	}
 	t.Logf("CPU relative to WHIP: RTMP %.2f, SRT %.2f", ratios["rtmp"], ratios["srt"])
-	if median := ratios["rtmp"][2]; median > limit {
-		t.Errorf("RTMP takes %.2f times the CPU of WHIP, want at most %.1f", median, limit)
-	}
+	realtime.AtMost(t, "CPU of RTMP relative to WHIP", ratios["rtmp"][2], limit)
 }
 
 // TestE2EIngestDelay times frames of 2.5 Mbit/s from an RTMP client to a waiting WHEP viewer.
@@ -120,7 +119,7 @@ func TestE2EIngestDelay(t *testing.T) {
 			select {
 			case p := <-viewer.Packets:
 				last = p.Marker
-			case <-time.After(time.Second):
+			case <-time.After(harness.JoinLimit):
 				t.Fatalf("frame %d has not arrived", i)
 			}
 		}
@@ -128,8 +127,6 @@ func TestE2EIngestDelay(t *testing.T) {
 	}
 	first := delays[0]
 	slices.Sort(delays)
-	t.Logf("the first frame arrives %v after connecting; the median delay is %v", first, delays[count/2])
-	if first > 500*time.Millisecond || delays[count/2] > 2*time.Millisecond {
-		t.Error("want at most 500 ms and 2 ms")
-	}
+	realtime.AtMost(t, "first frame after connecting", first, 500*time.Millisecond)
+	realtime.AtMost(t, "median delay", delays[count/2], 2*time.Millisecond)
 }

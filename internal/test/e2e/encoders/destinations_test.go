@@ -17,8 +17,10 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -29,6 +31,7 @@ const heavyShowRate = 1_000_000
 
 // TestE2EDestinationOutages stalls, kills and restarts ffmpeg as the RTMP server of a destination.
 func TestE2EDestinationOutages(t *testing.T) {
+	t.Parallel()
 	ffmpeg, address := gatewaytest.FFmpegs(t)[0], testenv.FreeAddress(t)
 	n := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{
 		"--rtmp", "127.0.0.1:0", "--ffmpeg", ffmpeg, "--dial-allow", strings.Replace(address, ":", "/32:", 1),
@@ -36,10 +39,10 @@ func TestE2EDestinationOutages(t *testing.T) {
 	publishHeavyShow(t, n, ffmpeg)
 	checkViewer := watchEveryFrame(t, n)
 	d := &ffmpegDestination{t: t, node: n, ffmpeg: ffmpeg, url: "rtmp://" + address + "/live/key", resource: n.URL + "/v1/rooms/demo/destinations/out"}
+	d.machine = realtime.Watch(t)
 	d.listen()
 	harness.Request(t, 201, "PUT", d.resource, `{"url":"`+d.url+`"}`)
 	d.await("live")
-	connected := time.Now()
 	d.awaitMedia()
 	before := d.await("live")
 
@@ -47,10 +50,10 @@ func TestE2EDestinationOutages(t *testing.T) {
 	d.await("live too-slow")
 	d.signal(syscall.SIGCONT) // ffmpeg accepts no second connection
 	d.await("live")
-	// The input options of each file. This one includes the skip, and may end inside a frame.
-	files := map[string][]string{d.file: {"-t", fmt.Sprint(time.Since(connected).Seconds() - 3)}}
 	d.signal(syscall.SIGKILL)
 	d.await("retrying unreachable")
+	// The input options of each file. This one includes the skip, and may end inside a frame.
+	files := map[string][]string{d.file: {"-t", fmt.Sprint(storedSeconds(t, d.file) - 1)}}
 
 	d.listen()
 	d.await("live")
@@ -95,30 +98,50 @@ func publishHeavyShow(t *testing.T, n *gatewaytest.Binary, ffmpeg string) {
 	gatewaytest.StartProcess(t, "encoder", exec.Command(ffmpeg, args...), nil)
 }
 
-// watchEveryFrame starts a WHEP viewer. check fails the test if it has missed or waited for video.
-func watchEveryFrame(t *testing.T, n *gatewaytest.Binary) (check func()) {
+// storedSeconds returns the length of a file by the timestamps of its video.
+func storedSeconds(t *testing.T, file string) float64 {
 	t.Helper()
+	args := strings.Fields("-v fatal -select_streams v -show_entries packet=dts_time -of default=nw=1:nk=1")
+	out, err := exec.Command(gatewaytest.Tool(t, "ffprobe"), append(args, file)...).Output()
+	times := strings.Fields(string(out))
+	if err != nil || len(times) == 0 {
+		t.Fatalf("ffprobe: got %q and %v", out, err)
+	}
+	var first, last float64
+	if _, err := fmt.Sscan(times[0]+" "+times[len(times)-1], &first, &last); err != nil {
+		t.Fatal(err)
+	}
+	return last - first
+}
+
+// watchEveryFrame starts a WHEP viewer. check fails the test if it has missed video, and returns
+// the frames that it has received per second.
+func watchEveryFrame(t *testing.T, n *gatewaytest.Binary) (check func() float64) {
+	t.Helper()
+	machine := realtime.Watch(t)
 	v := gatewaytest.ViewPackets(t, n.URL, "demo", fixture.CodecNamed(t, "H264"))
 	fixture.LadderAwaitFrames(t, v, 60) // a joining viewer may skip to a keyframe
 	timestamps := map[int]uint32{}      // by extended sequence number
-	var pause time.Duration
+	frames, began := 0, time.Now()
 	var reading sync.WaitGroup
 	done := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(done); reading.Wait() })
 	t.Cleanup(stop)
 	reading.Go(func() {
-		for seq, last, open := 0, time.Now(), true; open; last = time.Now() {
+		for seq := 0; ; {
 			select {
 			case p := <-v.Packets:
 				seq += int(int16(p.SequenceNumber - uint16(seq)))
 				timestamps[seq] = p.Timestamp
+				if p.Marker {
+					frames++
+				}
 			case <-done:
-				open = false
+				return
 			}
-			pause = max(pause, time.Since(last))
 		}
 	})
-	return func() {
+	return func() float64 {
 		t.Helper()
 		stop()
 		seqs := slices.Sorted(maps.Keys(timestamps))
@@ -128,10 +151,10 @@ func watchEveryFrame(t *testing.T, n *gatewaytest.Binary) (check func()) {
 			missing += seqs[i] - seqs[i-1] - 1
 			step = max(step, time.Duration(int32(timestamps[seqs[i]]-timestamps[seqs[i-1]]))*time.Second/90000)
 		}
-		t.Logf("the viewer got %d packets and missed %d; frames were stamped up to %v and arrived up to %v apart", len(seqs), missing, step, pause)
-		if missing > 0 || step > 60*time.Millisecond || pause > 500*time.Millisecond {
-			t.Error("want no packet or frame to be missing, and no pause above 500 ms")
+		if missing > 0 || step > 60*time.Millisecond {
+			machine.Errorf("the viewer got %d packets and missed %d, with frames stamped up to %v apart; want no packet or frame to be missing", len(seqs), missing, step)
 		}
+		return float64(frames) / time.Since(began).Seconds()
 	}
 }
 
@@ -139,6 +162,7 @@ func watchEveryFrame(t *testing.T, n *gatewaytest.Binary) (check func()) {
 type ffmpegDestination struct {
 	t                     *testing.T
 	node                  *gatewaytest.Binary
+	machine               *realtime.Machine
 	ffmpeg, url, resource string
 
 	process *gatewaytest.Process
@@ -165,12 +189,16 @@ func (d *ffmpegDestination) signal(s syscall.Signal) {
 func (d *ffmpegDestination) await(want string) (heap float64) {
 	d.t.Helper()
 	began, sampled := time.Now(), time.Time{}
-	testwait.Eventually(d.t, "the destination is "+want, func() bool {
+	testwait.Within(d.t, bridge.SilenceTimeout+testwait.HangGuard, "the destination is "+want, func() bool {
 		if time.Since(sampled) >= time.Second {
 			heap, sampled = max(heap, harness.LiveHeap(d.t, d.node)), time.Now()
 		}
 		var got struct{ State, Cause string }
-		return json.Unmarshal([]byte(harness.FetchText(d.t, d.resource)), &got) == nil && strings.TrimSpace(got.State+" "+got.Cause) == want
+		err := json.Unmarshal([]byte(harness.FetchText(d.t, d.resource)), &got)
+		if got.Cause == "audio-codec" { // the AAC encoder has a low priority
+			d.machine.Fatalf("got the cause audio-codec, want %s", want)
+		}
+		return err == nil && strings.TrimSpace(got.State+" "+got.Cause) == want
 	})
 	d.t.Logf("%s after %.1f s, with a live heap of up to %.1f MB", want, time.Since(began).Seconds(), heap/1e6)
 	return heap

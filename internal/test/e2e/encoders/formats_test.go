@@ -15,6 +15,7 @@ import (
 
 // TestE2ELipSync measures in a recording how far the beeps are from the flashes.
 func TestE2ELipSync(t *testing.T) {
+	t.Parallel()
 	const x264 = "-c:v libx264 -preset veryfast "
 	for _, tt := range []struct {
 		ffmpeg            int

@@ -26,41 +26,74 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// TestE2EHLSAndMix reads a publication with AAC, or its mix, by HLS. x264 makes B-frames by default.
+// fastX264 keeps the B-frames that x264 makes by default.
+const fastX264 = "-preset veryfast -g 30"
+
+// TestE2EHLSAndMix reads a publication with AAC, or its mix, by HLS.
 func TestE2EHLSAndMix(t *testing.T) {
-	const fast = "-preset veryfast -g 30"
-	for name, options := range map[string]string{"rtmp/defaults": "", "rtmp/main": fast + " -bf 0", "rtmp/mix": fast, "srt/main": fast, "srt/mix": fast} {
+	t.Parallel()
+	for name, options := range map[string]string{"rtmp/defaults": "", "rtmp/main": fastX264 + " -bf 0", "rtmp/mix": fastX264, "srt/main": fastX264, "srt/mix": fastX264} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			protocol, program, _ := strings.Cut(name, "/")
-			ffmpeg := gatewaytest.FFmpegs(t)[0]
-			n := fixture.Start(t, func(c *gateway.Config) { c.FFmpeg, c.SRT, c.TranscodeSlots = ffmpeg, ":0", 4 })
-			n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
-			publish(t, n, ffmpeg, protocol, "-c:v libx264 -c:a aac "+options)
-			fixture.WaitLive(t, n.LocalURL(), "demo")
-			if program == "mix" {
-				fixture.RequestOK(t, n.Node, "PATCH", "/v1/rooms/demo", `{"mix":{"height":180},"program":"mix"}`)
-				gatewaytest.Eventually(t, "both tracks are mixed", func() bool {
-					return strings.Count(n.Do(t, "GET", "/v1/rooms/demo/mix", nil, "").Body, `"running"`) == 3
-				})
+			n := startHLSShow(t, protocol, options)
+			if program == "mix" { // it renders in real time, so TestE2EMixFigures has its limits
+				startMix(t, n)
+				if frames := recordingtest.Decode(t, readHLS(t, n, n.LocalURL(), 1)); len(frames) != 2 {
+					t.Errorf("got %v frames, want both tracks", frames)
+				}
+				return
 			}
-			harness.Pause(t, 5*harness.SettleTime) // the mix adapts to late audio
-			fixture.HLSOpen(t, n)
 			server := n.LocalURL()
-			if program != "mix" && !strings.Contains(options, "-bf 0") {
+			if !strings.Contains(options, "-bf 0") {
 				server = withoutNegativeOffsets(t, server)
 			}
-			file := filepath.Join(t.TempDir(), "hls.mkv")
-			recordingtest.FFmpeg(t, "-v", "fatal", "-i", server+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
+			file := readHLS(t, n, server, 5)
 			frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file)
-			t.Log(frames, offsets)
 			if slices.Min(frames) < 200 || len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
 				t.Errorf("got %v frames and beeps %v after their flashes, want 200 frames and 5 beeps, all within 45 ms", frames, offsets)
 			}
 		})
 	}
+}
+
+// startHLSShow publishes H264 and AAC to a room with HLS.
+func startHLSShow(t *testing.T, protocol, options string) fixture.Node {
+	t.Helper()
+	ffmpeg := gatewaytest.FFmpegs(t)[0]
+	n := fixture.Start(t, func(c *gateway.Config) { c.FFmpeg, c.SRT, c.TranscodeSlots = ffmpeg, ":0", 4 })
+	n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
+	publish(t, n, ffmpeg, protocol, "-c:v libx264 -c:a aac "+options)
+	fixture.WaitLive(t, n.LocalURL(), "demo")
+	return n
+}
+
+// startMix makes the room's mix its program.
+func startMix(t *testing.T, n fixture.Node) {
+	t.Helper()
+	fixture.RequestOK(t, n.Node, "PATCH", "/v1/rooms/demo", `{"mix":{"height":180},"program":"mix"}`)
+	gatewaytest.Eventually(t, "both tracks are mixed", func() bool {
+		return strings.Count(n.Do(t, "GET", "/v1/rooms/demo/mix", nil, "").Body, `"running"`) == 3
+	})
+}
+
+// readHLS stores 8 s from the node or its proxy in a file, which must have at least a number of beeps.
+func readHLS(t *testing.T, n fixture.Node, server string, beeps int) (file string) {
+	t.Helper()
+	machine := realtime.Watch(t)
+	fixture.HLSOpen(t, n)
+	file = filepath.Join(t.TempDir(), "hls.mkv")
+	recordingtest.FFmpeg(t, "-v", "fatal", "-i", server+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
+	// The node sends silence while its AAC encoder, which has a low priority, is behind.
+	events := recordingtest.FFmpeg(t, "-v", "error", "-i", file, "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
+	if got := strings.Count(events, "silence_end"); got < beeps {
+		machine.Fatalf("got %d beeps in 8 s, want at least %d", got, beeps)
+	}
+	return file
 }
 
 // withoutNegativeOffsets returns the URL of a proxy that presents both tracks of HLS 200 ms later.

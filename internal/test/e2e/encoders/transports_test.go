@@ -26,6 +26,7 @@ import (
 
 // TestE2EEncryptedTransports publishes by RTMPS, and by SRT with a passphrase and 5 % loss each way.
 func TestE2EEncryptedTransports(t *testing.T) {
+	t.Parallel()
 	const passphrase = "a-long-passphrase"
 	dir := t.TempDir()
 	clip, raw, secret := filepath.Join(dir, "clip.mkv"), filepath.Join(dir, "clip.h264"), filepath.Join(dir, "passphrase")
@@ -90,7 +91,8 @@ func wantWholeClip(t *testing.T, v *gatewaytest.Viewer, sent func(n int) []byte)
 	var pictures, packets int
 	defer func() { t.Logf("got %d pictures and %d audio packets", pictures, packets) }()
 	for pictures < 300 || packets < 500 {
-		if f := fixture.NextFrame(t, v); f.Codec == "opus" {
+		f := fixture.NextFrame(t, v)
+		if f.Codec == "opus" {
 			packets++
 			if err := ogg.WriteRTP(&rtp.Packet{Header: rtp.Header{Timestamp: uint32(960 * packets)}, Payload: f.Data}); err != nil {
 				t.Fatal(err)
