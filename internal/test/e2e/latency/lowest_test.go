@@ -1,45 +1,46 @@
-//go:build e2e && long && linux
+//go:build e2e && long && control && linux
 
 package latency_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// The floor is the delay of a browser that is forced to play without a buffer.
+// The control is a browser that is forced to play without a buffer.
 func TestE2ELowest(t *testing.T) {
-	const joins, margin = 10, 10 * time.Millisecond
 	node := startShow(t, "lowest")
 	began := time.Now()
 	plain := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	forced := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{FieldTrials: "WebRTC-ForcePlayoutDelay/min_ms:0,max_ms:0/"})
-	join := func(name string, b *gatewaytest.Browser, query string) time.Duration {
+	join := func(b *gatewaytest.Browser, query string) *gatewaytest.Page {
 		page := b.Open(node.URL+"/embed/show?muted=0"+query, gatewaytest.PageOptions{Light: true})
-		defer page.Close()
 		page.Resize(320, 180) // less to draw
 		awaitVideo(page)
+		return page
+	}
+	var delays [2][]time.Duration
+	for i := range realtime.Pairs {
+		awaitPhase(t, began, i, realtime.Pairs)
+		pages := [2]*gatewaytest.Page{join(plain, ""), join(forced, "&latency=auto")}
 		harness.Pause(t, time.Second)
-		p := measure(t, page, 1500*time.Millisecond)
-		t.Logf("%s: %v", name, p)
-		harness.CheckNoPageErrors(t, page)
-		return p.delay
+		for _, page := range pages {
+			recordFrames(page)
+		}
+		harness.Pause(t, 1500*time.Millisecond)
+		for side, page := range pages {
+			p := measure(t, page)
+			t.Logf("%s: %v", page.URL, p)
+			delays[side] = append(delays[side], p.delay)
+		}
+		for _, page := range pages {
+			harness.CheckNoPageErrors(t, page)
+			page.Close()
+		}
 	}
-	var lowest, floors []time.Duration
-	for i := range time.Duration(joins) {
-		// Each join finds another share of a keyframe interval in the cache.
-		harness.Pause(t, keyframeInterval-(time.Since(began)+i*keyframeInterval/joins)%keyframeInterval)
-		lowest = append(lowest, join("lowest", plain, ""))
-		floors = append(floors, join("forced", forced, "&latency=auto"))
-	}
-	join("auto", plain, "&latency=auto")
-	worst, floor := slices.Max(lowest), harness.Percentile(floors, 50)
-	t.Logf("lowest: %v to %v; forced: %v to %v, median %v", slices.Min(lowest), worst, slices.Min(floors), slices.Max(floors), floor)
-	if worst > floor+margin {
-		t.Errorf("got %v after the worst join, want at most %v above the floor of %v", worst, margin, floor)
-	}
+	realtime.Compare(t, "delay from receipt to presentation", delays[0], delays[1], 10*time.Millisecond)
 }

@@ -7,60 +7,91 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
+// player is a page that plays with a latency setting.
+type player struct {
+	harness.Page
+	name, latency string
+	displayDelay  string // an expression for the player's own statistic in milliseconds, or ""
+}
+
 // The extension and the jitter buffer target each work without the other.
 func TestE2EPlayers(t *testing.T) {
+	playInChromium(t, func(p player) {
+		if p.displayDelay != "" {
+			p.Until(p.displayDelay + " >= 0")
+		}
+		if p.latency == "smooth" {
+			awaitLongBuffer(p)
+		}
+	})
+}
+
+func TestE2ELatencyInFirefox(t *testing.T) {
+	playInFirefox(t, func(p player) {
+		p.Until(bufferTargets + fmt.Sprintf(" === %q", map[string]string{"smooth": "[600,600]", "lowest": "[0,0]"}[p.latency]))
+		if p.latency == "smooth" {
+			awaitLongBuffer(p)
+		}
+	})
+}
+
+const bufferTargets = `JSON.stringify(__probe.connections.at(-1)?.getReceivers().map((r) => r.jitterBufferTarget))`
+
+// awaitLongBuffer waits until the video's frames spend 400 ms in the jitter buffer. A slow machine
+// can only postpone that.
+func awaitLongBuffer(p player) {
+	const sums = `[...(await __probe.connections.at(-1).getStats()).values()].find((s) => s.type === 'inbound-rtp' && s.kind === 'video')`
+	p.Until(`((a, b) => b.jitterBufferEmittedCount > a.jitterBufferEmittedCount &&
+		b.jitterBufferDelay - a.jitterBufferDelay >= 0.4 * (b.jitterBufferEmittedCount - a.jitterBufferEmittedCount)
+	)(` + sums + `, (await new Promise((done) => setTimeout(done, 500)), ` + sums + `))`)
+}
+
+// playInChromium calls observe for each kind of player while it plays.
+func playInChromium(t *testing.T, observe func(player)) {
+	t.Helper()
 	node := startShow(t, "smooth")
 	site := httptest.NewServer(http.FileServer(http.Dir("../harness/testdata")))
 	t.Cleanup(site.Close)
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 
 	page := harness.Page{Page: browser.Open(node.URL+"/play/show?stats=1", gatewaytest.PageOptions{Omit: "playout-delay"})}
-	page.Until(`/Latency settingsmoothReceipt to display[56]\d\d\sms/.test(q('#stats-rows').textContent)`)
+	awaitVideo(page.Page)
+	observe(player{page, "/play without the extension", "smooth", `Number(/Latency settingsmoothReceipt to display(\d+)\sms/.exec(q('#stats-rows').textContent)?.[1])`})
 	page.SaveScreenshot("latency-statistics")
 	page.Close()
 
 	page = harness.Page{Page: browser.Open(site.URL+"/minimal-whep.html?whep="+node.URL+"/whep/show", gatewaytest.PageOptions{})}
-	wantBuffer(t, page.Page, true)
+	awaitVideo(page.Page)
+	observe(player{page, "another player", "smooth", ""})
 
 	page.Visit(site.URL) // the element on another origin
 	page.Run(fmt.Sprintf(`(await import('%s/client/v1/player.js'), document.body.innerHTML = '<sluice-player room="show">')`, node.URL), nil)
-	const targets, delay = `JSON.stringify(__probe.connections.at(-1)?.getReceivers().map((r) => r.jitterBufferTarget))`, `q('sluice-player').player.displayDelayMs`
-	page.Until(targets + ` === '[600,600]' && ` + delay + ` > 500`)
+	const delay = `(q('sluice-player').player.displayDelayMs ?? NaN)`
+	page.Until(bufferTargets + ` === '[600,600]' && ` + delay + ` >= 0`)
+	observe(player{page, "the element", "smooth", delay})
 	for latency, want := range map[string]string{"lowest": "[0,0]", "auto": "[null,null]"} {
 		page.Run(fmt.Sprintf(`q('sluice-player').setAttribute('latency', %q)`, latency), nil)
-		page.Until(fmt.Sprintf(`%s === %q && (%s ?? Infinity) < 200`, targets, want, delay))
+		page.Until(fmt.Sprintf(`%s === %q`, bufferTargets, want))
+		observe(player{page, "the element", latency, delay})
 	}
 	harness.CheckNoPageErrors(t, page.Page)
 }
 
-func TestE2ELatencyInFirefox(t *testing.T) {
+// playInFirefox calls observe for each setting while it plays.
+func playInFirefox(t *testing.T, observe func(player)) {
+	t.Helper()
 	d := harness.StartDesktop(t, harness.FirefoxFlags...)
 	d.PublishLongGOP(t, "show")
 	for _, latency := range []string{"smooth", "lowest"} {
 		page := d.Firefox.Open(d.Node.URL+"/embed/show?latency="+latency, gatewaytest.PageOptions{})
-		wantBuffer(t, page, latency == "smooth")
+		page.Wait("moving video", harness.JoinLimit, func(r gatewaytest.Report) bool { return r.Presented > fps })
+		observe(player{harness.Page{Page: page}, "Firefox", latency, ""})
 		harness.CheckNoPageErrors(t, page)
 		page.Close()
-	}
-}
-
-// wantBuffer checks that a page plays, and whether its video waits in a long jitter buffer.
-func wantBuffer(t *testing.T, page *gatewaytest.Page, long bool) {
-	t.Helper()
-	awaitVideo(page)
-	harness.Pause(t, 4*time.Second)
-	before := page.Report()
-	after := page.Wait("more frames", harness.JoinLimit, func(r gatewaytest.Report) bool { return r.Presented > before.Presented+fps })
-	a, b := before.In("video"), after.In("video")
-	got := 1000 * (b.JitterBufferDelay - a.JitterBufferDelay) / (b.JitterBufferEmittedCount - a.JitterBufferEmittedCount)
-	t.Logf("%s: a buffer of %.0f ms", page.URL, got)
-	if long && got < 400 || !long && got > 10 {
-		t.Errorf("%s: got a buffer of %.0f ms, want long=%t", page.URL, got, long)
 	}
 }

@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && long && control && linux
 
 package latency_test
 
@@ -8,54 +8,97 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// From the handshake on, each packet takes between 20 and 220 ms.
-func TestE2ESmooth(t *testing.T) {
-	t.Run("in order", func(t *testing.T) { // as on a radio link
-		wantSmooth(t, gatewaytest.Impairment{Delay: 20 * time.Millisecond, Stall: 200 * time.Millisecond}, 0, 98)
-	})
-	// When most packets are overtaken, Chromium at times drops a few frames that it has received.
-	t.Run("reordered", func(t *testing.T) {
-		wantSmooth(t, gatewaytest.Impairment{Delay: 120 * time.Millisecond, Jitter: 100 * time.Millisecond}, 2, 95)
-	})
+// Viewers notice sound that is earlier or later than this.
+const maxEarly, maxLate = 45 * time.Millisecond, 125 * time.Millisecond
+
+// viewerLink is a link to a viewer, with the faults of playback that it may cause.
+type viewerLink struct {
+	name       string
+	impairment gatewaytest.Impairment
+	maxFreezes int
+	maxSkipped float64 // percent of the frames
 }
 
-func wantSmooth(t *testing.T, jitter gatewaytest.Impairment, maxFreezes int, minPresented float64) {
-	t.Helper()
-	const (
-		joins          = 3
-		settle, length = 10 * time.Second, 20 * time.Second
-		// Viewers notice sound that is earlier or later than this.
-		earliest, latest = -45 * time.Millisecond, 125 * time.Millisecond
-	)
+// jitteryLinks returns links on which each packet takes between 20 and 220 ms, from the handshake on.
+func jitteryLinks() []viewerLink {
+	return []viewerLink{
+		{"in order", gatewaytest.Impairment{Delay: 20 * time.Millisecond, Stall: 200 * time.Millisecond}, 0, 2}, // as on a radio link
+		// When most packets are overtaken, Chromium at times drops a few frames that it has received.
+		{"reordered", gatewaytest.Impairment{Delay: 120 * time.Millisecond, Jitter: 100 * time.Millisecond}, 2, 5},
+	}
+}
+
+// TestE2ESmooth compares the first seconds of each join with those of a page on a steady link.
+func TestE2ESmooth(t *testing.T) {
+	links := append(jitteryLinks(), viewerLink{name: "steady", impairment: gatewaytest.Impairment{Delay: 20 * time.Millisecond}})
 	node := startShow(t, "smooth")
-	began := time.Now()
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	for i := range time.Duration(joins) {
-		harness.Pause(t, keyframeInterval-(time.Since(began)+i*keyframeInterval/joins)%keyframeInterval)
-		link := gatewaytest.NewUDPRelay(t, node.Media, uint64(i), nil, nil)
-		link.Downlink(jitter)
-		page := browser.Open(node.URL+"/embed/show?muted=0", gatewaytest.PageOptions{Light: true, Via: link})
+	type series struct {
+		freezes     []int
+		skipped     []float64
+		early, late []time.Duration
+	}
+	all := make([]series, len(links))
+	for join := range realtime.Pairs {
+		for i, v := range viewThrough(t, node, browser, links, uint64(join), 5) {
+			s := &all[i]
+			s.freezes, s.skipped = append(s.freezes, v.freezes), append(s.skipped, v.skipped)
+			s.early, s.late = append(s.early, max(0, -v.offset)), append(s.late, max(0, v.offset))
+		}
+	}
+	control := all[len(all)-1]
+	for i, link := range jitteryLinks() {
+		realtime.Compare(t, link.name+", freezes", all[i].freezes, control.freezes, link.maxFreezes)
+		realtime.Compare(t, link.name+", percent of frames skipped", all[i].skipped, control.skipped, link.maxSkipped)
+		realtime.Compare(t, link.name+", sound early by", all[i].early, control.early, maxEarly)
+		realtime.Compare(t, link.name+", sound late by", all[i].late, control.late, maxLate)
+	}
+}
+
+// viewing is what a page has played.
+type viewing struct {
+	freezes int           // since its first frame
+	skipped float64       // percent of the frames, since the video has been live
+	offset  time.Duration // the median by which the sound has been late since then
+}
+
+// viewThrough plays the show through all links at the same time, for some seconds.
+func viewThrough(t *testing.T, node *gatewaytest.Binary, browser *gatewaytest.Browser, links []viewerLink, seed uint64, seconds int) (all []viewing) {
+	t.Helper()
+	// Loading a page disturbs the others, so the links stay down until all have loaded.
+	var relays []*gatewaytest.UDPRelay
+	var pages []*gatewaytest.Page
+	for range links {
+		relay := gatewaytest.NewUDPRelay(t, node.Media, seed, nil, nil)
+		relay.Downlink(gatewaytest.Impairment{Down: true})
+		page := browser.Open(node.URL+"/embed/show?muted=0", gatewaytest.PageOptions{Light: true, Via: relay})
 		page.Resize(320, 180)
+		relays, pages = append(relays, relay), append(pages, page)
+	}
+	for i, relay := range relays {
+		relay.Downlink(links[i].impairment)
+	}
+	for _, page := range pages {
 		awaitVideo(page)
 		harness.WatchMarks(page)
-		harness.Pause(t, settle)
-		from, before := time.Now(), page.Report().In("video")
-		p := measure(t, page, length)
-		freezes := page.Report().In("video").FreezeCount - before.FreezeCount
-		offsets := harness.MarkOffsets(page, from, length, length)[0]
-		t.Logf("%v; %d freezes, and %d at the start; the sound is late by %v", p, freezes, before.FreezeCount, offsets)
-		if freezes > maxFreezes || p.presented < minPresented {
-			t.Errorf("want at most %d freezes, and at least %v %% of the frames", maxFreezes, minPresented)
-		}
-		if len(offsets) < 18 {
-			t.Fatalf("got %d marks in %v", len(offsets), length)
-		}
-		if got := harness.Percentile(offsets, 50); got < earliest || got > latest {
-			t.Errorf("the sound is late by a median of %v, want %v to %v", got, earliest, latest)
-		}
+	}
+	harness.Pause(t, keyframeInterval/3) // the backlog plays in fast motion
+	from := time.Now()
+	for _, page := range pages {
+		recordFrames(page)
+	}
+	for i, page := range pages {
+		offsets := harness.AwaitMarkOffsets(t, page, from, seconds)
+		p, freezes := measure(t, page), page.Report().In("video").FreezeCount
+		t.Logf("%s: %v; %d freezes; the sound is late by %v", links[i].name, p, freezes, offsets)
+		all = append(all, viewing{freezes, max(0, 100-p.presented), harness.Percentile(offsets, 50)})
+	}
+	for _, page := range pages {
 		harness.CheckNoPageErrors(t, page)
 		page.Close()
 	}
+	return all
 }
