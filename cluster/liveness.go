@@ -32,19 +32,29 @@ type liveness struct {
 	registry memberRegistry
 	tracker  *heartbeatTracker
 	running  sync.WaitGroup // the goroutines that run starts
+
+	reconciling, rejoining atomic.Bool // such a goroutine is running
+}
+
+// heartbeatResult is what a node responded to a heartbeat.
+type heartbeatResult struct {
+	heartbeatResponse        // empty if the node is no longer the leader
+	number            uint64 // orders the heartbeats of this node
+	incarnation       uint64 // of the heartbeat
 }
 
 // run sends heartbeats until ctx is done, with an extra one whenever
 // the leader changes. On the leader it also starts reconcile. It must never wait for
-// the disk: a node whose disk hangs keeps its rooms and must keep reporting that it is
-// alive.
+// the disk or for a response: a node whose disk hangs keeps its rooms, and the leader marks
+// a silent node dead before a request times out.
 func (l *liveness) run(ctx context.Context) {
 	defer l.running.Wait()
 	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	var former string
 	var lastResponse time.Time // when a leader last responded
-	var reconciling atomic.Bool
+	var sent, answered uint64  // the highest numbers of heartbeats
+	results := make(chan heartbeatResult)
 	leading := false
 	last := time.Now()
 	_, changed := l.view.lead.get()
@@ -52,6 +62,12 @@ func (l *liveness) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case result := <-results:
+			if result.number > answered && !leading { // otherwise it is outdated
+				answered, lastResponse = result.number, time.Now()
+				l.handleResult(ctx, result)
+			}
+			continue
 		case <-tick.C:
 		case <-changed:
 		}
@@ -67,9 +83,8 @@ func (l *liveness) run(ctx context.Context) {
 				former = voter
 			}
 			leading = false
-			if l.sendHeartbeat(ctx, hb, former) {
-				lastResponse = time.Now()
-			}
+			sent++
+			l.startHeartbeat(ctx, hb, sent, former, results)
 			continue
 		}
 		if !leading {
@@ -82,12 +97,49 @@ func (l *liveness) run(ctx context.Context) {
 		}
 		l.tracker.record(hb)
 		l.tracker.publish(l.newHeartbeatResponse())
-		if reconciling.CompareAndSwap(false, true) {
-			l.running.Go(func() {
-				defer reconciling.Store(false)
-				l.registry.reconcile(ctx)
-			})
+		if !l.rejoining.Load() { // reconcile would rejoin too
+			l.startOnce(&l.reconciling, func() { l.registry.reconcile(ctx) })
 		}
+	}
+}
+
+// startOnce calls task on a new goroutine, unless the last one with that flag is still running.
+func (l *liveness) startOnce(isRunning *atomic.Bool, task func()) {
+	if isRunning.CompareAndSwap(false, true) {
+		l.running.Go(func() {
+			defer isRunning.Store(false)
+			task()
+		})
+	}
+}
+
+// startHeartbeat sends hb on a new goroutine, which passes a response to results.
+// leaderCallTimeout limits the number of these goroutines.
+func (l *liveness) startHeartbeat(ctx context.Context, hb heartbeat, number uint64, former string, results chan<- heartbeatResult) {
+	l.running.Go(func() {
+		res, responded := l.sendHeartbeat(ctx, hb, former)
+		if !responded {
+			return
+		}
+		select {
+		case results <- heartbeatResult{res, number, hb.Incarnation}:
+		case <-ctx.Done():
+		}
+	})
+}
+
+// handleResult takes the leader's loads, and starts to rejoin if this node was marked dead.
+func (l *liveness) handleResult(ctx context.Context, result heartbeatResult) {
+	if result.Voters != nil || result.Partial {
+		l.tracker.update(result.heartbeatResponse)
+	}
+	if result.Dead {
+		l.startOnce(&l.rejoining, func() {
+			// The node may have rejoined since it sent the heartbeat.
+			if l.mayRejoin(ctx) && l.registry.Self().Incarnation == result.incarnation {
+				l.registry.rejoin(ctx)
+			}
+		})
 	}
 }
 
@@ -115,33 +167,26 @@ func (l *liveness) newHeartbeatResponse() heartbeatResponse {
 	return heartbeatResponse{Loads: l.tracker.loads(), Voters: l.view.voters(), Regions: l.tracker.regionsOf(l.registry.Members())}
 }
 
-// sendHeartbeat sends hb to the leader and processes the response. It reports whether
+// sendHeartbeat sends hb to the leader and returns the response. It reports whether
 // that node responded, even if it is no longer the leader. While no leader is known, hb goes to
 // the former one, which may still lead and would mark this node dead.
-func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former string) bool {
+func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former string) (res heartbeatResponse, responded bool) {
 	voter, changed := l.view.lead.get()
 	voter = cmp.Or(voter, former)
 	node := l.view.nodeOf(voter)
 	if node == "" || node == l.view.name || hb.Incarnation == 0 {
-		return false
+		return res, false
 	}
 	text, err := json.Marshal(hb)
 	if err != nil {
 		l.log.Error("failed to encode the heartbeat", "err", err)
-		return false
+		return res, false
 	}
-	var res heartbeatResponse
 	if err := l.client.callLeader(ctx, voter, changed, "beat", text, &res); err != nil {
 		l.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
-		return errors.Is(err, errNotLeader)
+		return heartbeatResponse{}, errors.Is(err, errNotLeader)
 	}
-	if res.Voters != nil || res.Partial {
-		l.tracker.update(res)
-	}
-	if res.Dead && l.mayRejoin(ctx) {
-		l.registry.rejoin(ctx)
-	}
-	return true
+	return res, true
 }
 
 // mayRejoin reports whether this node is known not to have been removed; see trackMembers.

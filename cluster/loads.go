@@ -83,8 +83,13 @@ func (t *loadTable) since(version uint64) heartbeatResponse {
 	return res
 }
 
-// apply takes the leader's response to a heartbeat that carried t.Version.
+// apply takes the leader's response to a heartbeat that carried t.Version, or an earlier
+// version if heartbeats overlap. It ignores changes that do not lead on from t.Version.
 func (t *loadTable) apply(res heartbeatResponse) {
+	ahead := res.Version - t.Version // huge if t.Version is the larger
+	if res.Partial && ahead > maxLoadHistory {
+		return
+	}
 	if res.Partial && t.Loads != nil {
 		maps.Copy(t.Loads, res.Loads)
 		res.Loads = t.Loads

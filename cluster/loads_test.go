@@ -57,6 +57,24 @@ func TestLoadTableConverges(t *testing.T) {
 	}
 }
 
+// The leader may handle overlapping heartbeats in any order.
+func TestLoadTableIgnoresOutdatedChanges(t *testing.T) {
+	var leader, follower loadTable
+	leader.publish(responseWith(map[string]Load{"0": {}}))
+	follower.apply(leader.since(0))
+	var responses []heartbeatResponse
+	for _, cpu := range []float64{0.3, 0.6} {
+		leader.publish(responseWith(map[string]Load{"0": {CPU: cpu}}))
+		responses = append(responses, leader.since(follower.Version))
+	}
+	for _, res := range slices.Backward(responses) {
+		follower.apply(res)
+	}
+	if !reflect.DeepEqual(follower.heartbeatResponse, leader.heartbeatResponse) {
+		t.Errorf("got %+v, want %+v", follower, leader)
+	}
+}
+
 func TestMinorLoadChangesTakeTurns(t *testing.T) {
 	const nodes = 100
 	var table loadTable
