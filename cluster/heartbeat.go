@@ -14,6 +14,9 @@ const (
 	// newLeaderGrace replaces deadAfter until a node's first heartbeat to a new leader. A
 	// distant node needs about ten round trips to find that leader and connect to it.
 	newLeaderGrace = 5 * time.Second
+	// loadLifetime is how long loads stay valid without a response from a leader. Among distant
+	// voters, an election takes about 3 s, and each split vote adds as much.
+	loadLifetime = 10 * time.Second
 )
 
 // heartbeat is the request that a node sends to the leader every heartbeatInterval.
@@ -212,7 +215,7 @@ func (t *heartbeatTracker) load(node string) (Load, bool) {
 
 func (t *heartbeatTracker) loadLocked(node string) (Load, bool) {
 	l, ok := t.current.Loads[node]
-	return l, ok && time.Since(t.updatedAt) < 3*deadAfter
+	return l, ok && time.Since(t.updatedAt) < loadLifetime
 }
 
 // loads returns the load of every node with a recent heartbeat. After a handover it includes

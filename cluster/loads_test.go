@@ -11,6 +11,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/memnet"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // transmit returns v as a node that decodes it into a T sees it.
@@ -141,6 +144,54 @@ func TestLoadsSurviveHandOver(t *testing.T) {
 	})
 }
 
+// At a distance, an election and the connections to its winner take several seconds. A node
+// whose load is unknown meanwhile gets no rooms, viewers or jobs.
+func TestLoadsSurviveDistantElections(t *testing.T) {
+	t.Parallel()
+	for name, sites := range map[string][]string{
+		"all voters apart":  {"a", "b", "c"},
+		"one far non-voter": {"a", "a", "a", "b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				c := startDistantCluster(t, sites...)
+				for range testwait.Size(1, 5) {
+					time.Sleep(100 * time.Second) // idle connections are closed
+					leader, others := leaderOf(t, c.nodes)
+					c.expectDeath(leader)
+					thaw := leader.network.(*memnet.Host).Freeze()
+					checkLoadsStayKnown(t, others)
+					thaw()
+					c.settle()
+
+					leader, _ = leaderOf(t, c.nodes)
+					if err := leader.HandOver(t.Context(), ""); err != nil {
+						t.Logf("hand over: %v", err) // raft stops waiting after an election timeout
+					}
+					checkLoadsStayKnown(t, c.nodes)
+					c.settle()
+				}
+			})
+		})
+	}
+}
+
+// checkLoadsStayKnown requires that the nodes know each other's loads during an election.
+func checkLoadsStayKnown(t *testing.T, nodes []*testNode) {
+	t.Helper()
+	const longestElection = 9 * time.Second
+	for start := time.Now(); time.Since(start) < longestElection; time.Sleep(50 * time.Millisecond) {
+		for _, at := range nodes {
+			for _, s := range nodes {
+				if _, known := at.Load(s.name); !known {
+					t.Errorf("after %v: %s lacks the load of %s", time.Since(start), at.name, s.name)
+					return
+				}
+			}
+		}
+	}
+}
+
 func TestNewLeaderDropsLoadsOfSilentNodes(t *testing.T) {
 	members := []Member{{Node: "former", Voter: "1"}, {Node: "other", Voter: "2"}}
 	for name, tc := range map[string]struct {
@@ -152,7 +203,8 @@ func TestNewLeaderDropsLoadsOfSilentNodes(t *testing.T) {
 		"long after handover":  {true, 0, newLeaderGrace, nil},
 		"failure":              {false, deadAfter, deadAfter / 2, []string{"other"}},
 		"long after a failure": {false, deadAfter, deadAfter, nil},
-		"long election":        {false, 3 * deadAfter, 0, nil},
+		"distant election":     {false, 6 * time.Second, 0, []string{"former", "other"}},
+		"long election":        {false, 10 * time.Second, 0, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
