@@ -14,7 +14,9 @@ type Host struct {
 	site    string
 	rtt     time.Duration
 	loss    float64
-	side    int // hosts on different sides of a partition cannot reach each other
+	side    int  // hosts on different sides of a partition cannot reach each other
+	mute    bool // nothing that it sends reaches another host
+	deaf    bool // nothing from another host reaches it
 	frozen  bool
 	crashed bool
 	traffic Traffic
@@ -58,6 +60,22 @@ func (h *Host) SetLoss(fraction float64) { h.change(func() { h.loss = fraction }
 func (h *Host) Freeze() (thaw func()) {
 	h.change(func() { h.frozen = true })
 	return func() { h.change(func() { h.frozen = false }) }
+}
+
+// CutOutgoing loses what the host sends to others, except to those from [Network.Outside], until
+// heal is called. Its connections still receive, but fail after 2 s, and new ones do not open.
+func (h *Host) CutOutgoing() (heal func()) { return h.cutOneWay(&h.mute) }
+
+// CutIncoming is like [Host.CutOutgoing] for the other direction.
+func (h *Host) CutIncoming() (heal func()) { return h.cutOneWay(&h.deaf) }
+
+func (h *Host) cutOneWay(isCut *bool) (heal func()) {
+	h.change(func() { *isCut = true })
+	timeout := h.network.timeOutConnections(func(end *Host) bool { return end == h })
+	return func() {
+		timeout.Stop()
+		h.change(func() { *isCut = false })
+	}
 }
 
 // Crash does to the network what killing the host's process does: its connections end, its
@@ -108,6 +126,16 @@ func (p path) distance() time.Duration {
 // arrival returns when data that is sent now arrives.
 func (p path) arrival() time.Time { return time.Now().Add(max(latency, p.distance())) }
 
-func (p path) isCut() bool { return p.from.side != p.to.side && !p.from.outside && !p.to.outside }
+func (p path) reversed() path { return path{p.to, p.from} }
+
+func (p path) isCut() bool {
+	if p.from.outside || p.to.outside || p.from == p.to {
+		return false
+	}
+	return p.from.side != p.to.side || p.from.mute || p.to.deaf
+}
+
+// isCutEitherWay reports whether TCP fails on the path, because it needs both directions.
+func (p path) isCutEitherWay() bool { return p.isCut() || p.reversed().isCut() }
 
 func (p path) isOpen() bool { return !p.isCut() && !p.from.frozen && !p.to.frozen }

@@ -57,15 +57,7 @@ func (n *Network) Partition(hosts ...*Host) (heal func()) {
 	for _, h := range hosts {
 		h.side = side
 	}
-	timeout := time.AfterFunc(deadPeerTimeout, func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		for c := range n.conns {
-			if c.path.isCut() && (c.path.from.side == side || c.path.to.side == side) {
-				c.fail(syscall.ETIMEDOUT)
-			}
-		}
-	})
+	timeout := n.timeOutConnections(func(end *Host) bool { return end.side == side })
 	return func() {
 		timeout.Stop()
 		n.mu.Lock()
@@ -77,6 +69,20 @@ func (n *Network) Partition(hosts ...*Host) (heal func()) {
 		}
 		n.reopened.notify()
 	}
+}
+
+// timeOutConnections starts a timer that fails the connections of the affected hosts, if they are
+// still cut after deadPeerTimeout.
+func (n *Network) timeOutConnections(isAffected func(*Host) bool) *time.Timer {
+	return time.AfterFunc(deadPeerTimeout, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for c := range n.conns {
+			if c.path.isCutEitherWay() && (isAffected(c.path.from) || isAffected(c.path.to)) {
+				c.fail(syscall.ETIMEDOUT)
+			}
+		}
+	})
 }
 
 // bind returns at with its port selected, if it is free in table.

@@ -34,6 +34,9 @@ func TestConnectionUnderFaults(t *testing.T) {
 		"none":            {func(*Network, *Host) {}, rtt / 2, nil},
 		"short partition": {func(n *Network, h *Host) { time.AfterFunc(time.Second, n.Partition(h)) }, time.Second, nil},
 		"long partition":  {func(n *Network, h *Host) { n.Partition(h) }, deadPeerTimeout, syscall.ETIMEDOUT},
+		"cannot send":     {func(_ *Network, h *Host) { h.CutOutgoing() }, deadPeerTimeout, syscall.ETIMEDOUT},
+		"sends again":     {func(_ *Network, h *Host) { time.AfterFunc(time.Second, h.CutOutgoing()) }, time.Second, nil},
+		"cannot receive":  {func(_ *Network, h *Host) { h.CutIncoming() }, rtt / 2, nil},
 		"freeze":          {func(_ *Network, h *Host) { time.AfterFunc(time.Minute, h.Freeze()) }, time.Minute, nil},
 		"deadline":        {func(_ *Network, h *Host) { h.Freeze() }, time.Hour, os.ErrDeadlineExceeded},
 		"crash":           {func(_ *Network, h *Host) { h.Crash() }, rtt / 2, io.EOF},
@@ -71,11 +74,13 @@ func TestDial(t *testing.T) {
 		if _, err := a.Listen(t.Context(), "tcp", address); !errors.Is(err, syscall.EADDRINUSE) {
 			t.Errorf("a second listener: got %v, want EADDRINUSE", err)
 		}
-		heal := n.Partition(b)
-		want(a, context.DeadlineExceeded)
-		want(n.Outside(), nil)
-		heal()
-		want(a, nil)
+		for _, cut := range []func() func(){func() func() { return n.Partition(b) }, b.CutOutgoing, b.CutIncoming} {
+			heal := cut()
+			want(a, context.DeadlineExceeded)
+			want(n.Outside(), nil)
+			heal()
+			want(a, nil)
+		}
 		b.Crash()
 		want(a, syscall.ECONNREFUSED)
 	})
@@ -115,6 +120,11 @@ func TestDatagramLoss(t *testing.T) {
 				t.Errorf("got %d datagrams, want %d to %d", got, least, most)
 			}
 		}
+		want(1000, 1000)
+		heal := h.CutOutgoing()
+		want(0, 0)
+		heal()
+		h.CutIncoming()
 		want(1000, 1000)
 		h.SetLoss(0.2)
 		want(750, 850)

@@ -52,7 +52,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 		}
 		p := path{h, l.host}
 		opened := start.Add(2 * p.distance())
-		if hasCome(opened) && !p.isCut() {
+		if hasCome(opened) && !p.isCutEitherWay() {
 			return l.connect(h), nil
 		}
 		n.wait(ctx.Done(), opened)
@@ -125,7 +125,7 @@ type conn struct {
 func (c *conn) Read(b []byte) (n int, err error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
-	if err := c.awaitPacket(c.path.isOpen); err != nil {
+	if err := c.awaitPacket(c.path.reversed().isOpen); err != nil {
 		return 0, &net.OpError{Op: "read", Net: "tcp", Err: err}
 	}
 	if c.inbox[0].data == nil {
@@ -170,7 +170,7 @@ func (c *conn) awaitRoom() error {
 			return c.err
 		case hasCome(c.writeDeadline):
 			return os.ErrDeadlineExceeded
-		case hasCome(c.resetAt) && c.path.isOpen():
+		case hasCome(c.resetAt) && c.path.reversed().isOpen():
 			return syscall.EPIPE
 		case c.peer.size < bufferSize:
 			return nil
