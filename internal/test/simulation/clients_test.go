@@ -22,7 +22,7 @@ import (
 
 const (
 	frameInterval    = 100 * time.Millisecond
-	keyframeInterval = 5 // frames
+	keyframeInterval = 10 // frames
 	stampSize        = 19
 )
 
@@ -33,6 +33,19 @@ type client struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	newest  atomic.Int64 // when the newest frame of a viewer was sent, in Unix nanoseconds
+	missed  atomic.Int64 // frames between the first and the newest that a viewer did not get
+}
+
+// receive records a frame by the time at which it was sent.
+func (c *client) receive(sent int64) {
+	newest := c.newest.Load()
+	if sent <= newest {
+		return
+	}
+	if newest != 0 {
+		c.missed.Add((sent-newest)/int64(frameInterval) - 1)
+	}
+	c.newest.Store(sent)
 }
 
 func (c *client) close() {
@@ -105,7 +118,7 @@ func (w *world) startViewer(name, room, token string) *client {
 	}
 	read := func(_ *webrtc.TrackRemote, p *rtp.Packet) {
 		if sent, err := strconv.ParseInt(string(p.Payload[max(0, len(p.Payload)-stampSize):]), 10, 64); err == nil {
-			c.newest.Store(max(c.newest.Load(), sent))
+			c.receive(sent)
 		}
 	}
 	endpoint := &whep.Client{URL: publicURL + "/whep/" + room, Token: token, HTTP: w.machines.balancer(w.random.Uint64())}

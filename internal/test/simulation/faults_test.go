@@ -32,16 +32,49 @@ var faults = []fault{
 		w.machines.kill(m)
 		return func() { w.machines.boot(m) }
 	}},
-	{"partitioned", func(w *world, m *machine) func() {
-		heal := sim.Network(w.T).Partition(m.Host())
-		m.isolated = true
-		return func() { heal(); m.isolated = false }
-	}},
+	{"frozen", (*world).freeze},
+	{"partitioned", (*world).partition},
+	{"unable to send", (*world).cutOutgoing},
+	{"unable to receive", (*world).cutIncoming},
 	{"150 ms away, with 2 % loss", func(_ *world, m *machine) func() {
 		m.Host().Move("far", 150*time.Millisecond)
 		m.Host().SetLoss(0.02)
 		return func() { m.Host().Move("", 0); m.Host().SetLoss(0) }
 	}},
+}
+
+// probeTimeout is how long the load balancer takes to notice that a node does not respond.
+const probeTimeout = 600 * time.Millisecond
+
+// freeze stops all traffic of a machine, also with its clients. Unlike those of a suspended
+// process, its timers keep running.
+func (w *world) freeze(m *machine) (thaw func()) {
+	resume := m.isolate(m.Host().Freeze())
+	probe := time.AfterFunc(probeTimeout, func() { m.balanced.Store(false) })
+	m.down = true
+	return func() {
+		probe.Stop()
+		resume()
+		m.down = false
+		m.balanced.Store(true)
+	}
+}
+
+func (w *world) partition(m *machine) (heal func()) {
+	return m.isolate(sim.Network(w.T).Partition(m.Host()))
+}
+
+func (w *world) cutOutgoing(m *machine) (heal func()) { return m.isolate(m.Host().CutOutgoing()) }
+
+func (w *world) cutIncoming(m *machine) (heal func()) { return m.isolate(m.Host().CutIncoming()) }
+
+// isolate marks the machine as isolated, and extends heal to undo that.
+func (m *machine) isolate(heal func()) func() {
+	m.isolated = true
+	return func() {
+		heal()
+		m.isolated = false
+	}
 }
 
 func (w *world) anyNode() *machine { return pick(w, w.machines.running()...) }

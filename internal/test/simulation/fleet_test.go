@@ -73,10 +73,6 @@ func idleCPU(seed uint64) func() time.Duration {
 	}
 }
 
-func (f *fleet) leader() *machine {
-	return f.except(func(m *machine) bool { return m.isolated || !m.Registry().Stats().Leader })[0]
-}
-
 // ordinary returns the nodes without a vote.
 func (f *fleet) ordinary() []*machine { return f.all[5:] }
 

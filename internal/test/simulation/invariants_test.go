@@ -15,6 +15,7 @@ const (
 	// revocationLimit is how long a session may outlast its token (docs/authentication.md).
 	revocationLimit = time.Second
 	// recoveryLimit is how long viewers may lack media after the last fault (docs/cluster.md).
+	// recovery_test.go has the limits for a single fault.
 	recoveryLimit = 10 * time.Second
 )
 

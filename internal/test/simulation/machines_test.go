@@ -116,7 +116,19 @@ func (ms *machines) connected() []*machine {
 	return ms.except(func(m *machine) bool { return m.down || m.isolated })
 }
 
-func (ms *machines) isPartitioned() bool { return len(ms.connected()) < len(ms.running()) }
+func (ms *machines) isPartitioned() bool {
+	return slices.ContainsFunc(ms.all, func(m *machine) bool { return m.isolated })
+}
+
+// leader returns the connected machine that leads the registry.
+func (ms *machines) leader() *machine {
+	var leaders []*machine
+	testwait.Eventually(ms.t, "one node leads", func() bool {
+		leaders = slices.DeleteFunc(ms.connected(), func(m *machine) bool { return !m.Registry().Stats().Leader })
+		return len(leaders) == 1
+	})
+	return leaders[0]
+}
 
 // balancer returns a client whose connections go to any ready node, isolated or not.
 func (ms *machines) balancer(seed uint64) *http.Client {

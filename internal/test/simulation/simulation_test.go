@@ -36,6 +36,7 @@ type world struct {
 	lastID   int
 	machines *machines
 	api      api
+	offer    string // of a publisher that never connects; see claim
 
 	shows    []*show
 	settings []*roomSettings
@@ -66,16 +67,17 @@ func TestSimulation(t *testing.T) {
 		seed := *firstSeed + uint64(i)
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
-			sim.Run(t, func(t *testing.T) { newWorld(t, seed).run() })
+			sim.Run(t, func(t *testing.T) { newWorld(t, seed, "auto", "always").run() })
 		})
 	}
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
+// newWorld starts a cluster with one of the values of --relay.
+func newWorld(t *testing.T, seed uint64, relays ...string) *world {
 	t.Helper()
 	w := &world{T: t, random: rand.New(rand.NewPCG(seed, 0)), start: time.Now(), owners: map[ownership]string{}}
 	w.api = newAPI(t)
-	relay := pick(w, "auto", "always")
+	relay := pick(w, relays...)
 	w.machines = startMachines(t, relay, w.api.keyFile)
 	w.note("three nodes with --relay %s", relay)
 	w.shows = []*show{{room: "implicit"}, {room: "registered"}}
