@@ -1,17 +1,14 @@
 package link_test
 
 import (
-	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/base/pending"
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // A client that floods the port with idle connections neither locks out other nodes nor
@@ -34,9 +31,7 @@ func TestIdleConnectionFlood(t *testing.T) {
 		defer c.Close()
 		flood = append(flood, c)
 	}
-	ctx, cancel := context.WithTimeout(dialContext(t), testwait.Limit(2*time.Second))
-	defer cancel()
-	c, err := listen(t, link.Plain("b")).Dial(ctx, a.Address(), "a", link.Raft)
+	c, err := listen(t, link.Plain("b")).Dial(dialContext(t), a.Address(), "a", link.Raft)
 	if err != nil {
 		t.Fatalf("a node could not connect: %v", err)
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/test/memnet"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -25,6 +27,22 @@ func listen(t *testing.T, id *link.Identity) *link.Port {
 		}
 	})
 	return p
+}
+
+// listenOnNewHost opens a port in a simulated test, and returns it with its host.
+func listenOnNewHost(t *testing.T, id *link.Identity) (*link.Port, *memnet.Host) {
+	t.Helper()
+	host := sim.Network(t).Host("", 0)
+	p, err := link.ListenOn(host, "127.0.0.1:0", id, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := p.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return p, host
 }
 
 // dialContext replaces the default dial timeout, which a busy machine can exceed.
