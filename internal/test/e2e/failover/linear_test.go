@@ -17,6 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
@@ -135,13 +136,13 @@ func (p *placementClients) randomOp(ctx context.Context, rnd *rand.Rand, known m
 }
 
 // run sends requests from several clients until ctx ends.
-func (p *placementClients) run(ctx context.Context, clients int) {
+func (p *placementClients) run(ctx context.Context, clients int, pause time.Duration) {
 	var running sync.WaitGroup
 	for client := range clients {
 		running.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(client), 6))
 			known := map[string]uint64{}
-			for ctx.Err() == nil {
+			for ; ctx.Err() == nil; _ = retry.Sleep(ctx, pause) {
 				from := time.Since(p.startTime)
 				opCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 				o, ok := p.randomOp(opCtx, rnd, known)
@@ -160,70 +161,83 @@ func (p *placementClients) run(ctx context.Context, clients int) {
 	running.Wait()
 }
 
-// injectFaults kills, suspends or isolates one node at a time, so two of the three are
-// always healthy. It returns the number of faults by kind.
-func (p *placementClients) injectFaults(ctx context.Context) (done map[string]int) {
-	rnd := rand.New(rand.NewPCG(7, 7))
-	done = map[string]int{}
-	wait := func(atLeast, more time.Duration) {
-		select {
-		case <-time.After(atLeast + rand.N(more)):
-		case <-ctx.Done():
-		}
-	}
-	for wait(time.Second, time.Second); ctx.Err() == nil; wait(time.Second, 2*time.Second) {
-		n := p.c.Nodes[rnd.IntN(len(p.c.Nodes))]
-		what := []string{"kill", "freeze", "cut"}[rnd.IntN(3)]
-		done[what]++
-		switch what {
-		case "kill":
-			n.Kill()
-			wait(0, 2*time.Second)
-			n.Start()
-			n.WaitReady(harness.JoinLimit)
-		case "freeze":
-			n.Freeze()
-			wait(200*time.Millisecond, 3*time.Second)
-			n.Thaw()
-		case "cut":
-			n.Cut()
-			wait(200*time.Millisecond, 3*time.Second)
-			n.Heal()
-		}
-	}
-	return done
-}
-
-// TestE2EClusterLinear is acceptance test A6: the responses about room ownership are
-// linearizable across all nodes, under faults.
-func TestE2EClusterLinear(t *testing.T) {
-	t.Parallel()
-	p := &placementClients{
-		t: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true, Proxied: true}),
-		startTime: time.Now(), lost: map[string]int{},
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	var running sync.WaitGroup
-	running.Go(func() { p.run(ctx, 8) })
-	faults := p.injectFaults(ctx)
-	running.Wait()
-
+// outcomes counts the responses by the request and by whether it moved a room.
+func (p *placementClients) outcomes() map[string]int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	outcomes := map[string]int{}
 	for _, o := range p.list {
 		c := o.Output.(placementOp)
 		outcomes[fmt.Sprintf("%s %t", c.Op, c.Moved)]++
 	}
+	return outcomes
+}
+
+// awaitOutcomes waits until the history has gained a response of each kind.
+func (p *placementClients) awaitOutcomes() {
+	before := p.outcomes()
+	for _, want := range []string{"claim false", "move true", "move false", "read false"} {
+		gatewaytest.Eventually(p.t, "the history has another "+want, func() bool { return p.outcomes()[want] > before[want] })
+	}
+}
+
+// nodeFaults kill, suspend or isolate a node.
+var nodeFaults = []func(*gatewaytest.Member) (repair func()){
+	func(n *gatewaytest.Member) func() {
+		n.Kill()
+		return func() {
+			n.Start()
+			n.WaitReady(harness.JoinLimit)
+		}
+	},
+	func(n *gatewaytest.Member) func() {
+		n.Freeze()
+		return n.Thaw
+	},
+	func(n *gatewaytest.Member) func() {
+		n.Cut()
+		return n.Heal
+	},
+}
+
+// TestE2EClusterLinear is acceptance test A6: the responses about room ownership are
+// linearizable across all nodes, under faults. Each fault lasts until the others have replaced
+// the leader.
+func TestE2EClusterLinear(t *testing.T) {
+	checkLinearizable(t, 4, 20*time.Millisecond, func(p *placementClients) {
+		for i, start := range nodeFaults {
+			p.awaitOutcomes()
+			leader := p.c.Leader()
+			repair := start(leader)
+			reclaimRoom(t, p.c, harness.OtherNodes(p.c, leader)[0], fmt.Sprint("elected-", i), leader.Name)
+			repair()
+		}
+	})
+}
+
+// checkLinearizable checks the history of clients that pause between their requests, while
+// injectFaults runs. That must leave two of the three nodes healthy at all times.
+func checkLinearizable(t *testing.T, clients int, pause time.Duration, injectFaults func(*placementClients)) {
+	t.Helper()
+	p := &placementClients{
+		t: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true, Proxied: true}),
+		startTime: time.Now(), lost: map[string]int{},
+	}
+	awaitVoters(t, p.c)
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { p.run(ctx, clients, pause) })
+	injectFaults(p)
+	p.awaitOutcomes()
+	cancel()
+	running.Wait()
+
 	result := porcupine.CheckOperationsTimeout(placementModel(), p.list, time.Minute)
 	corrupted := porcupine.CheckOperationsTimeout(placementModel(), withStaleRead(t, p.list), time.Minute)
-	t.Logf("A6: %d responses under %v: %s; with a stale read: %s; %v, without a response %v", len(p.list), faults, result, corrupted, outcomes, p.lost)
+	t.Logf("A6: %d responses: %s; with a stale read: %s; %v, without a response %v", len(p.list), result, corrupted, p.outcomes(), p.lost)
 	if result != porcupine.Ok || corrupted != porcupine.Illegal {
 		t.Errorf("the history is %s, and %s with a stale read", result, corrupted)
-	}
-	for _, want := range []string{"claim false", "move true", "move false", "read false"} {
-		if outcomes[want] == 0 {
-			t.Errorf("no %q among the responses: the history is too weak", want)
-		}
 	}
 }
 
