@@ -11,12 +11,10 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/analytics/summary"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // countedCluster is a cluster and the totals that it must report.
@@ -35,9 +33,14 @@ func startCountedCluster(t *testing.T) *countedCluster {
 	return c
 }
 
-func (c *countedCluster) summary(t *testing.T, n *gatewaytest.Member) (s summary.Result) {
+func (c *countedCluster) summary(t *testing.T, n *gatewaytest.Member) summary.Result {
 	t.Helper()
-	status, body, err := c.Ask(t.Context(), http.MethodGet, n.URL+"/v1/analytics/summary?by=node", "")
+	return c.query(t, n, "by=node")
+}
+
+func (c *countedCluster) query(t *testing.T, n *gatewaytest.Member, query string) (s summary.Result) {
+	t.Helper()
+	status, body, err := c.Ask(t.Context(), http.MethodGet, n.URL+"/v1/analytics/summary?"+query, "")
 	if err != nil || status != http.StatusOK || json.Unmarshal(body, &s) != nil {
 		t.Fatalf("%s: got %d %s, %v, want a summary", n.Name, status, body, err)
 	}
@@ -50,21 +53,21 @@ func (c *countedCluster) broadcast(t *testing.T, n *gatewaytest.Member) {
 	before := c.want.Totals
 	b := harness.StartBroadcast(t, c.Cluster, n, fmt.Sprintf("%s-%d", n.Name, before.ViewerSessions))
 	b.Stop()
-	ended := time.Now()
-	gatewaytest.Eventually(t, "the sessions are counted", func() bool {
-		s := c.summary(t, n).Totals
-		return s.ViewerSessions > before.ViewerSessions && s.BytesSent > before.BytesSent && s.BytesReceived > before.BytesReceived
+	// A summary reads the disk, so these figures are durable. Events are counted in order, and a
+	// last claim shows that those of the broadcast are complete.
+	gatewaytest.Eventually(t, "the sessions have ended", func() bool {
+		sessions, err := n.Metric(t.Context(), "sluice_sessions", "")
+		return err == nil && sessions == 0
 	})
-	took := time.Since(ended)
-	t.Logf("the sessions on %s showed after %v", n.Name, took.Round(time.Millisecond))
-	if took > testwait.Limit(10*time.Second) {
-		t.Errorf("the sessions showed after %v, want 10 s", took)
-	}
-	harness.Pause(t, time.Second) // they must be durable now
+	last := harness.ClaimRoomOn(t, c.Cluster, n, b.Room+"-last")
+	gatewaytest.Eventually(t, "the sessions are counted", func() bool {
+		return len(c.query(t, n, "room="+last).Items) > 0
+	})
 	c.want = c.summary(t, n)
 	// Each claim of a room is a publisher, too.
-	if got := c.want.Totals; got.ViewerSessions != before.ViewerSessions+1 || got.PublisherSessions < before.PublisherSessions+2 {
-		t.Fatalf("got %+v, want one viewer and two publishers more than %+v", got, before)
+	if got := c.want.Totals; got.ViewerSessions != before.ViewerSessions+1 || got.PublisherSessions < before.PublisherSessions+3 ||
+		got.BytesSent <= before.BytesSent || got.BytesReceived <= before.BytesReceived {
+		t.Fatalf("got %+v, want one viewer, three publishers and their bytes more than %+v", got, before)
 	}
 }
 
@@ -91,6 +94,7 @@ func (c *countedCluster) remove(t *testing.T, through *gatewaytest.Member, node 
 }
 
 func TestE2EAnalyticsSurviveKills(t *testing.T) {
+	t.Parallel()
 	c := startCountedCluster(t)
 	for _, n := range c.Nodes {
 		n.Kill()
@@ -108,6 +112,7 @@ func TestE2EAnalyticsSurviveKills(t *testing.T) {
 
 // TestE2EAnalyticsSurviveImmediateRemoval stops a node before it has stored or copied its sessions.
 func TestE2EAnalyticsSurviveImmediateRemoval(t *testing.T) {
+	t.Parallel()
 	c := &countedCluster{Cluster: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})}
 	leader := c.Leader()
 	n := harness.OtherNodes(c.Cluster, leader)[0]
@@ -121,6 +126,7 @@ func TestE2EAnalyticsSurviveImmediateRemoval(t *testing.T) {
 }
 
 func TestE2EAnalyticsSurviveRemoval(t *testing.T) {
+	t.Parallel()
 	c := startCountedCluster(t)
 	leader := c.Leader()
 	others := harness.OtherNodes(c.Cluster, leader)

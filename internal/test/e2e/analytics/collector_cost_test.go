@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -72,9 +73,8 @@ func TestE2EAnalyticsCost(t *testing.T) {
 	own, _ := strconv.ParseFloat(sums[1], 64)
 	total, _ := strconv.ParseFloat(sums[2], 64)
 	t.Logf("analytics took %.0f of %.0f ms of CPU time (%.2f %%) with %d viewers, of which %d were replaced", own, total, 100*own/total, viewers, replaced)
-	if own > 0.02*total {
-		t.Errorf("want at most 2 %%:\n%.4000s", top)
-	}
+	t.Logf("%.4000s", top)
+	realtime.AtMost(t, "percentage of the CPU time that analytics take", 100*own/total, 2)
 	want := fmt.Sprintf(`"viewer_sessions":%d,`, viewers+replaced)
 	gatewaytest.Eventually(t, "the roll-ups have counted every session", func() bool {
 		_, summary := fixture.Get(t, http.DefaultClient, n.URL+"/v1/analytics/summary")

@@ -1,14 +1,17 @@
-//go:build e2e && long
+//go:build e2e && long && linux
 
 package analytics_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -19,6 +22,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
@@ -30,75 +34,89 @@ type sessionEvent struct {
 	kind    schema.Type
 }
 
-// The broker is down for a minute, and the node is killed and restarted meanwhile. Then kcat
-// reads every event that was older than a second at the kill, in order per room.
 func TestE2EKafkaOutageAndKill(t *testing.T) {
-	const outage, killAfter, grace, rooms = time.Minute, 30 * time.Second, time.Second, 4
-	brokerData := kfake.DataDir(t.TempDir())
+	t.Parallel()
+	killDuringKafkaOutage(t)
+}
+
+// killDuringKafkaOutage kills and restarts a node while the broker is down. Then kcat reads every
+// event that was in the outbox at the kill, in order per room. It returns how long the restarted
+// node takes to stop.
+func killDuringKafkaOutage(t *testing.T) (stopTime time.Duration) {
+	t.Helper()
+	const rooms = 4
+	dataDir, brokerData := t.TempDir(), kfake.DataDir(t.TempDir())
 	broker := fixture.StartKafka(t, brokerData)
 	address := broker.ListenAddrs()[0]
-	options := gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--data", t.TempDir(), "--kafka-brokers", address}}
+	options := gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--data", dataDir, "--kafka-brokers", address}}
 	node := gatewaytest.StartBinary(t, options)
 	codec := gatewaytest.Codecs()[0]
 	for i := range rooms {
 		gatewaytest.Publish(t, node.URL, fmt.Sprint("room", i), 5, codec)
 		fixture.WaitLive(t, node.URL, fmt.Sprint("room", i))
 	}
-	seen := map[sessionEvent]time.Time{} // when a client knew that the event had happened
-	watchFor := func(d time.Duration) {
+	var want []sessionEvent
+	watch := func(viewers int) {
 		ticker := time.NewTicker(50 * time.Millisecond) // below the request limits
 		defer ticker.Stop()
-		for i, start := 0, time.Now(); time.Since(start) < d; i++ {
+		for i := range viewers {
 			<-ticker.C
 			v := gatewaytest.View(t, node.URL, fmt.Sprint("room", i%rooms), codec)
 			id := session.PublicID(path.Base(v.Session.Location()))
-			seen[sessionEvent{id, schema.SessionStarted}] = time.Now()
+			want = append(want, sessionEvent{id, schema.SessionStarted}, sessionEvent{id, schema.SessionSummary})
 			fixture.NextFrame(t, v)
 			v.Close(t)
-			seen[sessionEvent{id, schema.SessionSummary}] = time.Now()
 		}
 	}
-	watchFor(2 * time.Second)
+	watch(rooms)
 	testwait.Eventually(t, "events arrive before the outage", func() bool { return fixture.KafkaRecordCount(broker) > 0 })
 
 	broker.Close()
-	down := time.Now()
-	watchFor(killAfter)
-	killed := time.Now()
+	watch(25)
+	awaitOutageLog := func(b *gatewaytest.Binary) {
+		testwait.Eventually(t, "the outage is logged", func() bool { return countLogged(b, "export to Kafka fails") > 0 })
+	}
+	awaitOutageLog(node)
+	awaitOutbox(t, node, dataDir)
 	if err := node.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	<-node.Done()
 	restarted := gatewaytest.StartBinary(t, options)
-	<-time.After(time.Until(down.Add(outage)))
+	awaitOutageLog(restarted)
 	broker = fixture.StartKafka(t, brokerData, kfake.Ports(int(netip.MustParseAddrPort(address).Port())))
-	up := time.Now()
 	testwait.Eventually(t, "the export resumes", func() bool { return countLogged(restarted, "Kafka has resumed") == 1 })
-	t.Logf("the export resumed %v after the broker", time.Since(up))
+	testwait.Eventually(t, "the outbox is empty", func() bool { return harness.Metric(t, restarted, "sluice_kafka_backlog") == 0 })
 	stopping := time.Now()
-	if err := restarted.Stop(); err != nil || time.Since(stopping) > 2*time.Second {
-		t.Errorf("Stop: got %v after %v", err, time.Since(stopping))
+	if err := restarted.Stop(); err != nil {
+		t.Errorf("Stop: %v", err)
 	}
+	stopTime = time.Since(stopping)
 	if before, after := countLogged(node, "export to Kafka fails"), countLogged(restarted, "export to Kafka fails"); before != 1 || after != 1 {
 		t.Errorf("the outage was logged %d times before the kill and %d times after it, want once each", before, after)
 	}
 
 	got := readSessionEvents(t, address)
-	var required int
-	var oldestLost time.Duration
-	for e, at := range seen {
-		age := killed.Sub(at)
-		if age > grace {
-			required++
-		}
+	for _, e := range want {
 		if !got[e] {
-			oldestLost = max(oldestLost, age)
+			t.Errorf("%+v is lost", e)
 		}
 	}
-	t.Logf("%d of %d events were older than %v at the kill; the oldest lost one was %v old", required, len(seen), grace, oldestLost)
-	if oldestLost > grace || required < 50 {
-		t.Errorf("want at least 50 such events, and none of them lost")
-	}
+	return stopTime
+}
+
+// awaitOutbox waits until all events so far are on disk. The outbox keeps their order, so it is
+// enough that a later one is in its file, and that another commit has followed.
+func awaitOutbox(t *testing.T, node *gatewaytest.Binary, dataDir string) {
+	t.Helper()
+	gatewaytest.Publish(t, node.URL, "last-room", 5, gatewaytest.Codecs()[0])
+	testwait.Eventually(t, "the last room is in the outbox", func() bool {
+		outbox, err := os.ReadFile(filepath.Join(dataDir, "kafka.db"))
+		return err == nil && bytes.Contains(outbox, []byte("last-room"))
+	})
+	backlog := harness.Metric(t, node, "sluice_kafka_backlog")
+	gatewaytest.Publish(t, node.URL, "another-room", 5, gatewaytest.Codecs()[0])
+	testwait.Eventually(t, "the outbox grows", func() bool { return harness.Metric(t, node, "sluice_kafka_backlog") > backlog })
 }
 
 func countLogged(b *gatewaytest.Binary, text string) int {

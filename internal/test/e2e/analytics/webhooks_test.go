@@ -135,7 +135,7 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	}}
 	kill := func(b *gatewaytest.Binary) {
 		t.Helper()
-		_ = b.Process.Stop(syscall.SIGKILL, 10*time.Second) // the exit status reports the signal
+		_ = b.Process.Stop(syscall.SIGKILL, testwait.HangGuard) // the exit status reports the signal
 	}
 	startTime := time.Now()
 	first := gatewaytest.StartBinary(t, options)
@@ -143,11 +143,10 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	kill(first)
 	second := gatewaytest.StartBinary(t, options)
 	postMessages(t, second, rooms, 16, 20, 60)
-	testwait.Eventually(t, "the receiver was down for three seconds", func() bool { return time.Since(startTime) > 3*time.Second })
+	testwait.Eventually(t, "three attempts have failed", func() bool { tried, _ := a.state(); return tried >= 3 })
 	kill(second)
-	tried, accepted := a.state()
-	if tried < 3 || accepted != 0 {
-		t.Errorf("got %d attempts and %d accepted events during the outage, want at least 3 and 0", tried, accepted)
+	if _, accepted := a.state(); accepted != 0 {
+		t.Errorf("got %d accepted events during the outage, want 0", accepted)
 	}
 	third := gatewaytest.StartBinary(t, options)
 	if n := webhookBacklog(t, third); n != 60 {

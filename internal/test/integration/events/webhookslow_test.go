@@ -1,22 +1,24 @@
-//go:build e2e && long
-
-package analytics_test
+package events_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
-// TestE2ESlowWebhook pings an endpoint that takes 12 s and one that takes 17 s.
+// TestSlowWebhook pings an endpoint that takes 12 s and one that takes 17 s.
 // The second outlasts the server's write timeout.
-func TestE2ESlowWebhook(t *testing.T) {
+func TestSlowWebhook(t *testing.T) {
 	t.Parallel()
-	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	sim.Run(t, testSlowWebhook)
+}
+
+func testSlowWebhook(t *testing.T) {
+	slow := sim.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		wait := 12 * time.Second
 		if r.URL.Path == "/hung" {
 			wait = 17 * time.Second
