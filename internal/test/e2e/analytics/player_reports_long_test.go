@@ -4,12 +4,14 @@ package analytics_test
 
 import (
 	"encoding/json"
+	"net/http"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
@@ -115,6 +117,9 @@ func reportHLS(t *testing.T, player string) (excess time.Duration) {
 	t.Helper()
 	s := harness.StartHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
 	s.Publish("main", gatewaytest.FFmpegOptions{})
+	gatewaytest.Eventually(t, "the stream has its first part", func() bool { // a request for it gets 503 after three target durations
+		return fixture.Fetch(t, "GET", s.URL+"/hls/show/index.m3u8", "Authorization", "Bearer watch-key").StatusCode == http.StatusOK
+	})
 	s.AwaitSegments()
 	p := s.Watch("/embed/show?mode=hls&autoplay=0&stats=1#token=watch-key", gatewaytest.PageOptions{})
 	p.Until(`Boolean(window.sluice)`)
