@@ -112,12 +112,12 @@ func checkDocumentedCall(t *testing.T, ns *gatewaytest.Namespace, node string, o
 	}
 	site := serveSite(t, ns, page)
 	pages := make(map[string]harness.Page)
-	for _, name := range []string{"Ann", "Bob", "key=Cy"} { // an application's #key is not the call's
+	for _, name := range []string{"Ann", "key=Bob"} { // an application's #key is not the call's
 		pages[name] = open(site + "/#" + name)
 	}
 	checkCall(t, pages)
-	pages["Bob"].Close()
-	waitVideos(pages["Ann"], 2)
+	pages["key=Bob"].Close()
+	waitVideos(pages["Ann"], 1)
 }
 
 func TestE2EClientCall(t *testing.T) {
@@ -200,8 +200,8 @@ func TestE2EClientErrors(t *testing.T) {
 }
 
 func TestE2EClientLargeCall(t *testing.T) {
-	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
-	c := newLargeCall(t, node.URL, encodeTalks(t), 14)
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
+	c := newLargeCall(t, node.URL, encodeTalks(t, slowTalk), 14)
 	p := openSite(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), serveSite(t, nil, clientPage(node.URL, "'none'")))
 	p.Run(fmt.Sprintf(`await enter({room: %q})`, c.room), nil)
 	waitVideos(p, 12)
@@ -290,20 +290,22 @@ func TestE2EClientRinging(t *testing.T) {
 // A moderator could join under any identity, and a member's room token can renew itself.
 func TestE2EClientRenewsItsToken(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: signingKeyFlags(t)})
-	p := openSite(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), serveSite(t, nil, clientPage(node.URL, "'none'")))
+	b, site := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), serveSite(t, nil, clientPage(node.URL, "'none'"))
+	pages := map[string]harness.Page{"plain": openSite(b, site), "board": openSite(b, site)}
 	claims := fixture.ClaimsWith("ann", "*", auth.Publish, auth.Subscribe, auth.Moderate, auth.Admin)
 	lasting := fixture.Mint(t, claims)
 	harness.RequestWithToken(t, http.MethodPost, node.URL+"/v1/rooms", lasting, `{"name":"board","members":["ann"],"member_proof":"token"}`, http.StatusCreated)
-	for _, room := range []string{"plain", "board"} {
+	for room, p := range pages {
 		claims.Issued, claims.Expires = time.Now(), time.Now().Add(12*time.Second)
 		p.Run(fmt.Sprintf(`window.first = [%q], await enter({room: %q, token: () => first.pop() ?? %q}), window.states = [],
 			room.addEventListener('publishing', ({detail}) => states.push(detail.state)), await room.publish(await camera())`, fixture.Mint(t, claims), room, lasting), nil)
+	}
+	for room, p := range pages {
 		p.Until(fmt.Sprintf(`Date.now() > %d`, claims.Expires.Add(3*time.Second).UnixMilli()))
 		var got string
 		p.Run(`[room.participants[0]?.identity, ...states].join(' ')`, &got)
 		if want := "ann connecting connected"; got != want {
 			t.Errorf("%s: got %q after the first token's expiry, want %q", room, got, want)
 		}
-		p.Run(`room.close()`, nil)
 	}
 }

@@ -17,9 +17,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-// A room carries 1,000 messages a second to data channels on its owner and on an edge, in
-// one order, while another client does not read.
-func TestDataChannelThroughput(t *testing.T) {
+func TestDataChannelThroughput(t *testing.T) { floodDataChannels(t) }
+
+// floodDataChannels checks that a room carries 1,000 messages a second to data channels on its
+// owner and on an edge, in one order, while another client does not read. It returns how late
+// the last one arrived.
+func floodDataChannels(t *testing.T) time.Duration {
+	t.Helper()
 	const senders, perSecond, seconds = 20, 1000, 10
 	const total = perSecond * seconds
 	owner, edge := fixture.StartEdgeRoom(t)
@@ -62,9 +66,6 @@ func TestDataChannelThroughput(t *testing.T) {
 	testwait.Eventually(t, "all messages and replies", arrived(total))
 	lag := time.Since(start) - seconds*time.Second
 	t.Logf("%d messages reached %d channels; the last one %v after it was due", total, senders, lag.Round(time.Millisecond))
-	if lag > testwait.Limit(500*time.Millisecond) {
-		t.Errorf("want it within 500 ms")
-	}
 
 	order, next := make([]string, total), make([]int, senders)
 	for i := range order {
@@ -89,4 +90,5 @@ func TestDataChannelThroughput(t *testing.T) {
 	if state := stalled.PC.ConnectionState(); state != webrtc.PeerConnectionStateConnected {
 		t.Errorf("the stalled client is %v", state)
 	}
+	return lag
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
@@ -32,7 +33,8 @@ func (p phonePage) holdRequests() (release func()) {
 func TestE2EDialerDevices(t *testing.T) {
 	url := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(signingKeyFlags(t), "--turn", "off")}).URL
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	ann, bob, laptop := openPhone(t, b, url, "ann"), openPhone(t, b, url, "bob"), openPhone(t, b, url, "bob")
+	open := func(identity string) phonePage { return openPhone(t, b, url, identity, harness.TinyCamera) }
+	ann, bob, laptop := open("ann"), open("bob"), open("bob")
 	const inCall, cameraClosed = `window.sluice.call?.camera?.state === 'connected'`, `!q('#preview').srcObject?.active`
 	checkAccepted := func(after string) {
 		t.Helper()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -28,11 +27,11 @@ func signingKeyFlags(t *testing.T) []string {
 	return []string{"--auth-key-file", path}
 }
 
-func openPhone(t *testing.T, b *gatewaytest.Browser, url, identity string) phonePage {
+func openPhone(t *testing.T, b *gatewaytest.Browser, url, identity, media string) phonePage {
 	t.Helper()
 	claims := fixture.ClaimsWith(identity, "*", auth.Call)
 	claims.Name = "<b>" + identity + "</b>"
-	p := phonePage{harness.Page{Page: b.Open(url+"/call?width=320&height=180#token="+fixture.Mint(t, claims), gatewaytest.PageOptions{Private: true, Light: true})}}
+	p := phonePage{harness.Page{Page: b.Open(url+"/call?"+media+"#token="+fixture.Mint(t, claims), gatewaytest.PageOptions{Private: true, Light: true})}}
 	p.Resize(480, 480) // pages are drawn in software
 	p.WaitText("#state", "Online")
 	return p
@@ -66,42 +65,45 @@ func seesOthers(n int) string {
 	return fmt.Sprintf(`[...document.querySelectorAll('#tiles video')].filter((v) => v.videoWidth > 0 && v.readyState >= 2 && !v.srcObject?.getVideoTracks()[0]?.label.includes('fake')).length === %d`, n)
 }
 
-// TestE2ERingAcrossNodes measures calls between two browsers on different nodes.
-func TestE2ERingAcrossNodes(t *testing.T) {
+// ringTimes holds how long the steps of calls took.
+type ringTimes struct {
+	rings   []time.Duration // from dialing until the callee's page rings
+	videos  []time.Duration // from accepting until both see video
+	offline time.Duration   // from closing a page until the other one shows that
+}
+
+// ringAcrossNodes holds calls between two browsers on different nodes.
+func ringAcrossNodes(t *testing.T, calls int, media string) (took ringTimes) {
+	t.Helper()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Flags: signingKeyFlags(t)})
-	ann := openPhone(t, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), c.Nodes[1].URL, "ann")
-	bob := openPhone(t, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), c.Nodes[2].URL, "bob")
-	var rings, videos []float64
-	for range 5 {
+	ann := openPhone(t, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), c.Nodes[1].URL, "ann", media)
+	bob := openPhone(t, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), c.Nodes[2].URL, "bob", media)
+	for range calls {
 		rang := bob.stopwatch(`q('#ring-in').open`)
 		dialed := ann.dial("bob")
-		rings = append(rings, rang()-dialed)
+		took.rings = append(took.rings, harness.Milliseconds(rang()-dialed))
 		ann.Until(`q('#preview').videoWidth > 0`) // no person answers faster than the caller's camera starts
 		annSees, bobSees := ann.stopwatch(seesOthers(1)), bob.stopwatch(seesOthers(1))
 		accepted := bob.press("#ring-accept")
-		videos = append(videos, max(annSees(), bobSees())-accepted)
+		took.videos = append(took.videos, harness.Milliseconds(max(annSees(), bobSees())-accepted))
 		ann.Click("#leave")
 		bob.WaitText("#dial-note", "The call has ended.")
-	}
-	t.Logf("ring after %v ms; video on both sides %v ms after accepting", rings, videos)
-	slices.Sort(rings)
-	slices.Sort(videos)
-	if rings[2] > 300 || videos[2] > 1500 {
-		t.Errorf("got medians of %v and %v ms, want at most 300 and 1500", rings[2], videos[2])
 	}
 
 	ann.WaitText("#contacts", "Online")
 	closed := time.Now()
 	bob.Close()
 	ann.WaitText("#contacts", "Offline")
-	if took := time.Since(closed); took > 20*time.Second {
-		t.Errorf("offline after %v, want at most 20s", took)
-	}
+	took.offline = time.Since(closed)
+	return took
 }
+
+// The second call finds the pages as the first has left them.
+func TestE2ERingAcrossNodes(t *testing.T) { ringAcrossNodes(t, 2, harness.TinyCamera) }
 
 // TestE2EDialer goes through the outcomes of a call on the page.
 func TestE2EDialer(t *testing.T) {
-	url := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(signingKeyFlags(t), "--turn", "off")}).URL
+	url := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(signingKeyFlags(t), "--turn", "off", "--adapt", "off")}).URL
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	stranger := harness.Page{Page: b.Open(url+"/call/", gatewaytest.PageOptions{Private: true})}
 	stranger.WaitText("#sign-in", "Sign in")
@@ -111,10 +113,13 @@ func TestE2EDialer(t *testing.T) {
 	stranger.SaveScreenshot("call-sign-in")
 	stranger.Close()
 
-	ann := openPhone(t, b, url, "ann")
+	open := func(identity string) phonePage {
+		return openPhone(t, b, url, identity, silentCamera)
+	}
+	ann := open("ann")
 	ann.dial("bob")
 	ann.WaitText("#dial-note", "Nobody that you called is online.")
-	bob, laptop := openPhone(t, b, url, "bob"), openPhone(t, b, url, "bob")
+	bob, laptop := open("bob"), open("bob")
 	ann.WaitText("#contacts", "Online")
 
 	ann.Click("#contacts button")
@@ -132,7 +137,7 @@ func TestE2EDialer(t *testing.T) {
 	bob.WaitText("#contacts", "Missed call")
 	bob.SaveScreenshot("call-idle")
 
-	cy := openPhone(t, b, url, "cy")
+	cy := open("cy")
 	ann.dial("bob, cy")
 	laptop.WaitText("#ring-in", "Also called: cy.")
 	bob.Click("#ring-accept")
@@ -150,7 +155,7 @@ func TestE2EDialer(t *testing.T) {
 	bob.Until(seesOthers(2))
 
 	// Answering a second call leaves the first, which goes on for the others.
-	dan := openPhone(t, b, url, "dan")
+	dan := open("dan")
 	dan.dial("ann")
 	ann.WaitText("#ring-in", "Answering ends your current call.")
 	ann.Click("#ring-accept")

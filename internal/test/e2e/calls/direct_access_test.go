@@ -4,7 +4,6 @@ package calls_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
@@ -12,7 +11,7 @@ import (
 
 func TestE2ECallRevealsNoAddressWhileDirectIsOff(t *testing.T) {
 	l := startDirectLab(t, `"direct":"off"`)
-	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", harness.PeerCamera), l.Join(l.browsers[1], "bob", harness.PeerCamera)}
+	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", silentCamera), l.Join(l.browsers[1], "bob", silentCamera)}
 	checkAllVideo(t, guests)
 	guests[1].OfferUnasked(guests[0])
 	if sent := l.bytes("direct"); sent > 0 {
@@ -29,7 +28,7 @@ func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
 	invited := func(name, grants string) *harness.Guest {
 		var invite struct{ Secret string }
 		c.Request("POST", "/v1/rooms/duo/invites", `{"grants":`+grants+`}`, &invite)
-		return c.Join(b, name, harness.PeerCamera+"#invite="+invite.Secret)
+		return c.Join(b, name, silentCamera+"#invite="+invite.Secret)
 	}
 	ann, listener := invited("ann", `["publish","subscribe"]`), invited("lee", `["subscribe"]`)
 	c.AwaitStandby(1)
@@ -47,10 +46,15 @@ func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
 }
 
 func TestE2EDirectCallLimitsOffers(t *testing.T) {
-	_, _, guests := harness.StartLocalDirectCall(t)
+	_, _, guests := startLightCall(t, silentCamera)
 	ann, bob := guests[0], guests[1]
-	ann.Eval(`(window.before = window.__probe.connections.length,
-		window.sluice.call.addEventListener('signal', ({detail}) => { window.last = detail.body?.id; }))`, nil)
+	ann.Eval(`((before) => {
+		const times = [];
+		window.sluice.call.addEventListener('signal', ({detail}) => {
+			if (!/^\d+$/.test(detail.body?.id) || times.push(performance.now()) < 20) return;
+			window.burst = {created: window.__probe.connections.length - before, seconds: Math.ceil((times.at(-1) - times[0]) / 1000)};
+		});
+	})(window.__probe.connections.length)`, nil)
 	bob.Eval(`(async ({call}) => {
 		const pc = new RTCPeerConnection();
 		for (const kind of ['audio', 'video']) pc.addTransceiver(kind, {direction: 'recvonly'});
@@ -59,17 +63,19 @@ func TestE2EDirectCallLimitsOffers(t *testing.T) {
 		await call.signal(participant, undefined, {id: 'no kind'}).catch(() => {});
 		await Promise.all(Array.from({length: 20}, (_, i) => call.signal(participant, 'direct.offer', {id: String(i), publication: 'ann', sdp})));
 	})(window.sluice)`, nil)
-	ann.WaitFor(`window.last === '19'`, harness.JoinLimit)
-	var created int
-	ann.Eval(`window.__probe.connections.length - window.before`, &created)
-	if created > 3 {
-		t.Errorf("got %d connections for a burst of 20 offers, want one a second", created)
+	ann.WaitFor(`window.burst`, harness.JoinLimit)
+	var burst struct{ Created, Seconds int }
+	ann.Eval(`window.burst`, &burst)
+	if burst.Created > 1+burst.Seconds {
+		t.Errorf("got %d connections for 20 offers within %d s, want one a second", burst.Created, burst.Seconds)
 	}
 	checkAllVideo(t, guests)
 	harness.CheckNoPageErrors(t, ann.Page)
 }
 
-func TestE2EDirectCallSurvivesADrain(t *testing.T) {
+// startCallOnTwoNodes starts a direct call whose guests have their pages from different nodes.
+func startCallOnTwoNodes(t *testing.T, media string) (*harness.DirectCall, []*harness.Guest) {
+	t.Helper()
 	nodes := gatewaytest.StartNodes(t, 2)
 	var calls [2]*harness.DirectCall
 	for i, n := range nodes {
@@ -78,17 +84,27 @@ func TestE2EDirectCallSurvivesADrain(t *testing.T) {
 	c := calls[0]
 	c.Request("POST", "/v1/rooms", `{"name":"duo","direct":"auto"}`, nil)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	guests := []*harness.Guest{calls[0].Join(b, "ann", harness.PeerCamera), calls[1].Join(b, "bob", harness.PeerCamera)}
+	guests := []*harness.Guest{calls[0].Join(b, "ann", media), calls[1].Join(b, "bob", media)}
 	c.AwaitStandby(2)
 	checkAllVideo(t, guests)
+	return c, guests
+}
 
+// drainOwner drains the room's owner, and waits until the call is direct again.
+func drainOwner(c *harness.DirectCall, guests []*harness.Guest) {
+	c.T.Helper()
 	var placement struct{ Owner string }
 	c.Request("GET", "/v1/rooms/duo/placement", "", &placement)
-	watchEachOther(guests)
 	c.Request("POST", "/v1/nodes/"+placement.Owner+"/drain", `{"deadline":"2m"}`, nil)
 	for _, g := range guests {
 		g.WaitFor(`window.sluice.call.camera.facts.moves.length > 0`, harness.JoinLimit)
 	}
-	t.Logf("%+v", c.AwaitStandby(2))
-	checkGaps(t, guests, 500*time.Millisecond)
+	c.AwaitStandby(2)
+}
+
+func TestE2EDirectCallSurvivesADrain(t *testing.T) {
+	c, guests := startCallOnTwoNodes(t, silentCamera)
+	checkMoves := watchMoves(t, guests)
+	drainOwner(c, guests)
+	checkMoves()
 }

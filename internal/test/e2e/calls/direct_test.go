@@ -5,15 +5,11 @@ package calls_test
 import (
 	"testing"
 
-	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
 func TestE2EDirectCall(t *testing.T) {
-	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto"`)
-	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	guests := []*harness.Guest{c.Join(b, "ann", harness.PeerCamera), c.Join(b, "bob", harness.PeerCamera)}
-	c.AwaitStandby(2)
+	c, _, guests := startLightCall(t, silentCamera)
 	checkAllVideo(t, guests)
 	guests[0].WaitFor(`!document.querySelector('#direct').hidden`, harness.JoinLimit)
 

@@ -25,15 +25,17 @@ func TestE2EEncryptionCoversEveryNegotiation(t *testing.T) {
 		p := harness.Page{Page: open(d.Node.URL+"/meet/secret?"+harness.TinyCamera+"#key="+callKey, gatewaytest.PageOptions{})}
 		p.Until(`q('#encrypted').checkVisibility() && q('#preview').videoWidth > 0`)
 		for _, negotiation := range []string{"sender offers", "receiver offers", "both send", "without SSRCs"} {
-			for _, encrypts := range [][2]bool{{true, true}, {true, false}, {false, true}} {
-				options := fmt.Sprintf(`{negotiation: %q, senderEncrypts: %v, receiverEncrypts: %v}`, negotiation, encrypts[0], encrypts[1])
-				var got struct {
-					Frames  int
-					Audible bool
-				}
-				p.Eval(fmt.Sprintf("(%s)(%s)", script, options), &got)
-				if want := encrypts[0] && encrypts[1]; got.Frames > 0 != want || got.Audible != want {
-					t.Errorf("%s, %s: got %+v, want decoded media: %v", browser, options, got, want)
+			var results []struct {
+				SenderEncrypts, ReceiverEncrypts, Audible bool
+				Frames                                    int
+			}
+			p.Eval(fmt.Sprintf(`Promise.all([[true, true], [true, false], [false, true]].map(async ([senderEncrypts, receiverEncrypts]) => {
+				const options = {negotiation: %q, senderEncrypts, receiverEncrypts};
+				return {...options, ...await (%s)(options)};
+			}))`, negotiation, script), &results)
+			for _, got := range results {
+				if want := got.SenderEncrypts && got.ReceiverEncrypts; got.Frames > 0 != want || got.Audible != want {
+					t.Errorf("%s, %s: got %+v, want decoded media: %v", browser, negotiation, got, want)
 				}
 			}
 		}

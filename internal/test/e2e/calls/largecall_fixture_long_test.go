@@ -22,27 +22,31 @@ import (
 // a color is red, bit 1 green and bit 2 blue.
 const talkerColors = 7
 
+// slowTalk is a frame rate at which a page of tiles takes little CPU.
+const slowTalk = 3
+
 // largeCall is a call of one browser and many talkers.
 type largeCall struct {
 	*harness.Guest
 	t       *testing.T
 	url     string // of the node
 	room    string
+	camera  string             // query of the page
 	talks   []gatewaytest.Talk // by color
 	talkers []*gatewaytest.Talker
 }
 
-// encodeTalks encodes a tone, and 180p video at 15 frames per second in each color.
-func encodeTalks(t *testing.T) []gatewaytest.Talk {
+// encodeTalks encodes a tone, and 180p video in each color, with 10 kbit in a frame.
+func encodeTalks(t *testing.T, fps int) []gatewaytest.Talk {
 	t.Helper()
 	speech := recordingtest.Tone(t).Frames
 	talks := make([]gatewaytest.Talk, talkerColors)
 	for color := range talks {
-		source := fmt.Sprintf("testsrc2=s=320x180:r=15,drawbox=x=110:y=40:w=100:h=100:t=fill:c=0x%02x%02x%02x", color&1*255, color>>1&1*255, color>>2*255)
+		source := fmt.Sprintf("testsrc2=s=320x180:r=%d,drawbox=x=110:y=40:w=100:h=100:t=fill:c=0x%02x%02x%02x", fps, color&1*255, color>>1&1*255, color>>2*255)
 		file := recordingtest.FFmpeg(t, "-v", "error", "-f", "lavfi", "-i", source, "-t", "2", "-c:v", "libvpx", "-deadline", "realtime",
-			"-g", "30", "-b:v", "150k", "-f", "ivf", "pipe:1")
+			"-g", "30", "-b:v", fmt.Sprint(10*fps, "k"), "-f", "ivf", "pipe:1")
 		reader, _, err := ivfreader.NewWith(strings.NewReader(file))
-		talks[color] = gatewaytest.Talk{FrameLength: time.Second / 15, Speech: speech}
+		talks[color] = gatewaytest.Talk{FrameLength: time.Second / time.Duration(fps), Speech: speech}
 		for err == nil {
 			var frame []byte
 			if frame, _, err = reader.ParseNextFrame(); err == nil {
@@ -59,7 +63,7 @@ func encodeTalks(t *testing.T) []gatewaytest.Talk {
 // newLargeCall creates a room with the given number of talkers.
 func newLargeCall(t *testing.T, url string, talks []gatewaytest.Talk, talkers int) *largeCall {
 	t.Helper()
-	c := &largeCall{t: t, url: url, room: fmt.Sprint("hall", talkers), talks: talks}
+	c := &largeCall{t: t, url: url, room: fmt.Sprint("hall", talkers), camera: harness.TinyCamera, talks: talks}
 	harness.CallAPI(t, "POST", url+"/v1/rooms", map[string]any{"name": c.room, "max_publications": 200}, http.StatusCreated, nil)
 	c.addTalkers(talkers)
 	return c
@@ -88,7 +92,7 @@ func (c *largeCall) token(identity, name string) string {
 // enter joins in a browser and returns when the button was pressed, in Unix milliseconds.
 func (c *largeCall) enter(b *gatewaytest.Browser) float64 {
 	c.t.Helper()
-	c.Guest = openLobby(c.t, b, c.url+"/meet/"+c.room+"?width=320&height=180&fps=15&audio=0", "Ann")
+	c.Guest = openLobby(c.t, b, c.url+"/meet/"+c.room+"?"+c.camera+noMicrophone, "Ann")
 	c.Resize(1280, 800)
 	var pressed float64
 	c.Eval(`(() => { const now = performance.timeOrigin + performance.now(); document.querySelector('#join').click(); return now; })()`, &pressed)
@@ -186,7 +190,10 @@ func (c *largeCall) waitForMoving(want int) {
 	for deadline := time.Now().Add(harness.JoinLimit); time.Now().Before(deadline); {
 		before := c.received()
 		time.Sleep(700 * time.Millisecond)
-		got = c.received().movingSince(before)
+		gatewaytest.Eventually(c.t, fmt.Sprint(want, " video streams are decoded"), func() bool {
+			got = c.received().movingSince(before)
+			return got >= want
+		})
 		if got == want {
 			return
 		}
@@ -201,15 +208,15 @@ func (c *largeCall) setHidden(hidden bool) {
 		document.dispatchEvent(new Event('visibilitychange')))`, hidden), nil)
 }
 
-// speak lets a talker speak for two seconds, and for as long as during takes. It checks
-// that the browser plays the speech, once, and returns the fraction that it received.
+// speak lets a talker speak for as long as during takes, and until the browser plays the speech.
+// It checks that only one stream does, and returns the fraction that the browser received.
 func (c *largeCall) speak(i int, during func()) float64 {
 	c.t.Helper()
 	talker := c.talkers[i]
 	before, spoken, start := c.received(), talker.Spoken(), time.Now()
 	talker.SetSpeaking(true)
 	during()
-	time.Sleep(time.Until(start.Add(2 * time.Second)))
+	gatewaytest.Eventually(c.t, talkerName(i)+" is heard", func() bool { return c.received().audibleSince(before) > 0 })
 	talker.SetSpeaking(false)
 	took := time.Since(start)
 	after := c.waitForSilence()

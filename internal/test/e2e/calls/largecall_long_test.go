@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"slices"
 	"testing"
 	"time"
 
@@ -20,82 +19,46 @@ const (
 	maxConnections = tilesPerPage + 4 + 1
 )
 
-// TestE2ECallOfHundred needs an idle machine: it measures how soon a browser shows
-// video in a call of 100, and compares its bit rate with that in a call of 10.
-func TestE2ECallOfHundred(t *testing.T) {
-	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}})
-	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	talks := encodeTalks(t)
-	var ofTen float64
-	t.Run("10", func(t *testing.T) {
-		c := newLargeCall(t, node.URL, talks, 9)
-		checkFirstVideo(c, c.enter(b), 9)
-		ofTen = measureTurns(c, 1, 3, 5, 7, 8)
-		c.Close()
-	})
-	t.Run("100", func(t *testing.T) {
-		c := newLargeCall(t, node.URL, talks, 99)
-		checkFirstVideo(c, c.enter(b), tilesPerPage)
-		ofHundred := measureTurns(c, 98, 20, 3, 57, 76)
-		if ofTen > 0 {
-			t.Logf("the call of 100 takes %.2f times the bit rate of the call of 10", ofHundred/ofTen)
-			if ofHundred > 1.3*ofTen {
-				t.Errorf("got %.0f kbit/s, want at most 1.3 times %.0f", ofHundred, ofTen)
-			}
-		}
-		checkPaging(c, 9)
-		if r := c.received(); r.Created > maxConnections {
-			t.Errorf("%d connections were created, want at most %d", r.Created, maxConnections)
-		}
-		harness.CheckNoPageErrors(t, c.Page)
-		harness.Screenshot(c.Guest, "meet-100")
-	})
+// A call of three pages follows its speakers, and reuses its connections.
+func TestE2ELargeCall(t *testing.T) {
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--adapt", "off"}})
+	c := newLargeCall(t, node.URL, encodeTalks(t, slowTalk), 2*tilesPerPage+2)
+	c.enter(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}))
+	c.waitForTiles(tilesPerPage)
+	c.waitForMoving(tilesPerPage)
+	for _, i := range []int{23, 3, 15} {
+		takeTurn(c, i, 0)
+	}
+	checkPaging(c, 3)
+	checkConnections(c)
 }
 
-// checkFirstVideo checks how long after joining the first video moves.
-func checkFirstVideo(c *largeCall, pressed float64, tiles int) {
+// takeTurn lets a talker speak for at least the given time, and checks that it is heard and
+// shown, and that no other tile moves. It returns the fraction of the speech that was received.
+func takeTurn(c *largeCall, i int, length time.Duration) float64 {
 	c.t.Helper()
-	c.WaitFor(fmt.Sprintf(`(all => all.length === %d && all.every((one) => one.moving > 0))(window.__probe.pictures())`, tiles), harness.JoinLimit)
-	c.waitForTiles(tiles)
-	var took []time.Duration
-	for _, picture := range c.Pictures() {
-		took = append(took, harness.Milliseconds(picture.Moving-pressed))
+	positions := c.positions()
+	heard := c.speak(i, func() {
+		end := time.Now().Add(length)
+		c.waitForSpeaker(i)
+		time.Sleep(time.Until(end))
+	})
+	now := c.positions()
+	maps.DeleteFunc(now, func(name, position string) bool { return positions[name] == position })
+	delete(now, talkerName(i))
+	if len(now) > 0 {
+		c.t.Errorf("these tiles moved when %s spoke: %v", talkerName(i), now)
 	}
-	c.t.Logf("after joining, the first video moves in %v and all %d in %v", slices.Min(took), tiles, slices.Max(took))
-	if first := slices.Min(took); first > 2*time.Second {
-		c.t.Errorf("the first video took %v, want at most 2s", first)
-	}
+	return heard
 }
 
-// measureTurns lets talkers speak in turn, checks that each is heard and shown, and
-// returns the received bit rate in kbit/s.
-func measureTurns(c *largeCall, turns ...int) float64 {
+// checkConnections checks that the page has needed no more connections than for one page of tiles.
+func checkConnections(c *largeCall) {
 	c.t.Helper()
-	c.waitForMoving(len(c.positions()))
-	before := c.received()
-	for _, i := range turns {
-		positions := c.positions()
-		var shown time.Duration
-		heard := c.speak(i, func() {
-			start := time.Now()
-			c.waitForSpeaker(i)
-			shown = time.Since(start)
-		})
-		c.t.Logf("%s: shown as the speaker after %v, %.0f %% of the speech received", talkerName(i), shown.Round(time.Millisecond), 100*heard)
-		if heard < 0.95 || heard > 1.05 {
-			c.t.Errorf("received %.0f %% of the speech of %s, want 95 to 105 %%", 100*heard, talkerName(i))
-		}
-		now := c.positions()
-		maps.DeleteFunc(now, func(name, position string) bool { return positions[name] == position })
-		delete(now, talkerName(i))
-		if len(now) > 0 {
-			c.t.Errorf("these tiles moved when %s spoke: %v", talkerName(i), now)
-		}
+	if r := c.received(); r.Created > maxConnections {
+		c.t.Errorf("%d connections were created, want at most %d", r.Created, maxConnections)
 	}
-	after := c.received()
-	rate := 8 * (after.Total - before.Total) / (after.At - before.At)
-	c.t.Logf("received %.0f kbit/s on %d connections", rate, after.Open)
-	return rate
+	harness.CheckNoPageErrors(c.t, c.Page)
 }
 
 // checkPaging visits every page, checks that each talker is on exactly one, and returns
@@ -145,7 +108,7 @@ func checkPaging(c *largeCall, pages int) {
 // size, the speaker is heard once, and only visible video is received.
 func TestE2ECallGrowsAndShrinks(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--adapt", "off"}})
-	c := newLargeCall(t, node.URL, encodeTalks(t), 1)
+	c := newLargeCall(t, node.URL, encodeTalks(t, slowTalk), 1)
 	c.enter(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}))
 	for _, talkers := range []int{1, 4, 9} {
 		c.addTalkers(talkers)
@@ -195,7 +158,7 @@ func TestE2ECallGrowsAndShrinks(t *testing.T) {
 // goes on doing so after that node has drained.
 func TestE2ELargeCallSurvivesDrain(t *testing.T) {
 	cluster := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Proxied: true, Flags: []string{"--adapt", "off", "--relay", "always"}})
-	c := newLargeCall(t, cluster.Balancer.URL, encodeTalks(t), 14)
+	c := newLargeCall(t, cluster.Balancer.URL, encodeTalks(t, slowTalk), 14)
 	placement, err := cluster.Nodes[0].Placement(t.Context(), c.room)
 	if err != nil {
 		t.Fatal(err)

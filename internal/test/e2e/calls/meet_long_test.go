@@ -3,7 +3,7 @@
 package calls_test
 
 import (
-	"slices"
+	"fmt"
 	"testing"
 	"time"
 
@@ -11,42 +11,50 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// TestE2EMeetOfFive needs an idle machine: one browser encodes 5 and decodes 20
-// streams in real time, and a closing tab has only a moment to end its sessions.
+// In a call of two browsers and three talkers, with adaptation, a participant who comes or goes
+// does not disturb the video of the others.
 func TestE2EMeetOfFive(t *testing.T) {
-	runCall(t, callPlan{
-		names:  []string{"Ann", "Ben Blue", "Cléo", "Dan", "Eve"},
-		camera: "width=320&height=180&fps=15",
-		adapt:  "on",
-		joined: checkJoinTimes,
-		leave:  (*gatewaytest.Page).CloseTab,
-	})
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	c := newLargeCall(t, node.URL, encodeTalks(t, slowTalk), 0)
+	c.enter(b)
+	ann := c.Guest
+	ann.WaitFor(`window.sluice.call?.camera?.state === 'connected'`, harness.JoinLimit)
+	for talkers := 1; talkers <= 3; talkers++ {
+		joined := time.Now()
+		c.addTalkers(talkers)
+		checkNewcomer(t, ann, talkers, joined)
+	}
+
+	eve := openLobby(t, b, node.URL+"/meet/"+c.room+"?"+harness.TinyCamera, "Eve")
+	eve.Resize(640, 480)
+	joined := time.Now()
+	eve.Click("join")
+	checkNewcomer(t, ann, 4, joined)
+	awaitMovingPictures(eve, 4)
+	harness.CheckNoPageErrors(t, eve.Page)
+
+	eve.CloseTab()
+	c.waitForTiles(3)
+	c.waitForMoving(3)
+	harness.CheckNoPageErrors(t, ann.Page)
 }
 
-// checkJoinTimes checks that only the newcomer's video streams started after the join,
-// and logs how long they took.
-func checkJoinTimes(t *testing.T, guests []*harness.Guest, pressed float64) {
+func awaitMovingPictures(g *harness.Guest, count int) {
+	g.WaitFor(fmt.Sprintf(`(all => all.length === %d && all.every((one) => one.moving > 0))(window.__probe.pictures())`, count), harness.JoinLimit)
+}
+
+// checkNewcomer waits for the video of all others, and checks that only one started after the join.
+func checkNewcomer(t *testing.T, g *harness.Guest, others int, joined time.Time) {
 	t.Helper()
-	var took []time.Duration
-	for _, g := range guests {
-		for _, picture := range g.Pictures() {
-			if picture.Moving > pressed {
-				took = append(took, harness.Milliseconds(picture.Moving-pressed))
-			}
+	awaitMovingPictures(g, others)
+	started := 0
+	for _, picture := range g.Pictures() {
+		if picture.Moving > float64(joined.UnixMicro())/1000 {
+			started++
 		}
 	}
-	if want := 2 * (len(guests) - 1); len(took) != want {
-		t.Errorf("%d video streams started with the newcomer, want %d: one in each direction per participant", len(took), want)
+	if started != 1 {
+		t.Errorf("%d of %d video streams started with the newcomer, want 1", started, others)
 	}
-	if len(took) > 0 {
-		slices.Sort(took)
-		t.Logf("%d in the call: video starts after a join: median %v, worst %v", len(guests), took[len(took)/2], took[len(took)-1])
-	}
-}
-
-func TestE2EMeet(t *testing.T) {
-	// Adaptation would pause the video of a browser that is short of CPU.
-	// There is one microphone: as root, Chromium processes audio at real-time
-	// priority, and several such streams starve the node and the pages' scripts.
-	runCall(t, callPlan{names: []string{"Ann", "Ben Blue", "Cléo"}, camera: harness.TinyCamera, silent: 2, adapt: "off", leave: (*gatewaytest.Page).Close})
 }

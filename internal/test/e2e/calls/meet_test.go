@@ -1,4 +1,4 @@
-//go:build e2e && linux
+//go:build e2e && long && linux
 
 package calls_test
 
@@ -14,45 +14,34 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// callPlan describes a call of at least three participants.
-type callPlan struct {
-	names  []string
-	camera string                                                       // query parameters
-	silent int                                                          // how many of the first participants have no microphone; at most 2
-	adapt  string                                                       // value of --adapt
-	joined func(t *testing.T, guests []*harness.Guest, pressed float64) // optional check after each join
-	leave  func(*gatewaytest.Page)
-}
-
-// runCall runs a call in browsers, from the password prompt to the end of the room.
-func runCall(t *testing.T, plan callPlan) {
-	t.Helper()
-	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", plan.adapt}})
+// TestE2EMeet runs a call in browsers, from the password prompt to the end of the room.
+func TestE2EMeet(t *testing.T) {
+	// Adaptation would pause the video of a browser that is short of CPU.
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
 	harness.CallAPI(t, "POST", node.URL+"/v1/rooms", map[string]any{"name": harness.MeetRoom, "password": harness.MeetPassword}, http.StatusCreated, nil)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 
 	var guests []*harness.Guest
-	for i, name := range plan.names {
-		url := node.URL + "/meet/" + harness.MeetRoom + "?" + plan.camera
-		if i < plan.silent {
-			url += "&audio=0"
+	for i, name := range []string{"Ann", "Ben Blue", "Cléo"} {
+		url := node.URL + "/meet/" + harness.MeetRoom + "?" + harness.TinyCamera
+		// There is one microphone: as root, Chromium processes audio at real-time
+		// priority, and several such streams starve the node and the pages' scripts.
+		if i < 2 {
+			url += noMicrophone
 		}
 		g := openLobby(t, b, url, name)
 		if len(guests) == 0 {
 			g.TryWrongPassword()
 		}
-		pressed := g.Join()
+		g.Join()
 		guests = append(guests, g)
 		checkAllVideo(t, guests)
-		if plan.joined != nil {
-			plan.joined(t, guests, pressed)
-		}
 	}
 	harness.Screenshot(guests[0], "meet-call")
 	checkChat(t, guests)
 	checkMutes(t, node.URL, guests)
 	checkScreen(t, guests)
-	guests = checkClosedTab(t, guests, len(guests)-2, plan.leave)
+	guests = checkClosedTab(t, guests, len(guests)-2)
 	guests = checkKick(t, node.URL, guests, len(guests)-1)
 	for _, g := range guests {
 		harness.CheckNoPageErrors(t, g.Page)
@@ -80,7 +69,7 @@ func openLobby(t *testing.T, b *gatewaytest.Browser, url, name string) *harness.
 func checkAllVideo(t *testing.T, guests []*harness.Guest) {
 	t.Helper()
 	for _, g := range guests {
-		g.WaitFor(fmt.Sprintf(`(all => all.length === %d && all.every((one) => one.moving > 0))(window.__probe.pictures())`, len(guests)-1), harness.JoinLimit)
+		awaitMovingPictures(g, len(guests)-1)
 	}
 	// Check that the frame counts keep growing.
 	before := make([]string, len(guests))
@@ -187,7 +176,7 @@ func checkScreen(t *testing.T, guests []*harness.Guest) {
 }
 
 // checkClosedTab closes a tab and returns the remaining guests.
-func checkClosedTab(t *testing.T, guests []*harness.Guest, which int, leave func(*gatewaytest.Page)) []*harness.Guest {
+func checkClosedTab(t *testing.T, guests []*harness.Guest, which int) []*harness.Guest {
 	t.Helper()
 	gone := guests[which]
 	left := slices.Delete(slices.Clone(guests), which, which+1)
@@ -195,7 +184,7 @@ func checkClosedTab(t *testing.T, guests []*harness.Guest, which int, leave func
 	left[0].Eval(`(window.announced = '', new MutationObserver(([{target}]) => { window.announced += target.textContent; })
 		.observe(document.querySelector('#announce'), {childList: true}))`, nil)
 	startTime := time.Now()
-	leave(gone.Page)
+	gone.Close()
 	for _, g := range left {
 		g.WaitFor(fmt.Sprintf(`document.querySelectorAll('.tile').length === %d`, len(left)), harness.JoinLimit)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
 // TestE2EPresenceCost connects 10,000 identities to a node in another process, each on
@@ -67,8 +68,8 @@ func TestE2EPresenceCost(t *testing.T) {
 			each := float64(peak-empty) / identities / 1024
 			t.Logf("%.1f KiB resident per identity at the peak, of which %.1f KiB are stacks; heartbeats use %.1f%% of a core",
 				each, harness.Metric(t, n, "go_memstats_stack_inuse_bytes")/identities/1024, load)
-			if each > limit && !tc.h2 {
-				t.Errorf("got %.1f KiB per identity, want at most %d", each, limit)
+			if !tc.h2 {
+				realtime.AtMost(t, "KiB per identity", each, limit)
 			}
 		})
 	}

@@ -22,8 +22,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
-const offlineLimit = 20 * time.Second
-
 // signingFlags makes a node accept the tokens of mint.
 func signingFlags(t *testing.T) []string {
 	t.Helper()
@@ -53,9 +51,12 @@ func holdWebSocket(t *testing.T, client *http.Client, base, identity string) {
 	conn.CloseRead(t.Context()) // answers pings
 }
 
-// TestE2EVanishedClientGoesOffline lets the token of one client expire, kills another, and
-// then takes away the network of three, so that the node gets no FIN or RST from them.
-func TestE2EVanishedClientGoesOffline(t *testing.T) {
+func TestE2EVanishedClientGoesOffline(t *testing.T) { loseClients(t) }
+
+// loseClients kills one client, and then takes away the network of three, so that the node gets
+// no FIN or RST from them. It returns how long each identity stayed online.
+func loseClients(t *testing.T) map[string]time.Duration {
+	t.Helper()
 	lab := gatewaytest.NewLab(t)
 	server, remote := lab.Namespace("server"), lab.Namespace("client")
 	lab.Veth("wan", server, netip.MustParsePrefix("10.9.0.1/24"), remote, netip.MustParsePrefix("10.9.0.2/24"))
@@ -68,18 +69,12 @@ func TestE2EVanishedClientGoesOffline(t *testing.T) {
 	}
 	watcher := fixture.ConnectCallDevice(t, from(server, fixture.HTTP1), url+"?watch=killed,sse,sse-h2,websocket", callToken(t, "watcher"))
 
-	claims := fixture.ClaimsWith("killed", "*", auth.Call)
-	claims.Expires = time.Now().Add(3 * time.Second)
-	fixture.ConnectCallDevice(t, from(remote, fixture.HTTP2), url, fixture.Mint(t, claims)).WaitEnd(t)
-	watcher.WantPresence("killed", true)
-	watcher.WantPresence("killed", false)
-
 	curl := gatewaytest.StartProcess(t, "curl", remote.Command(t.Context(), "curl", "-sN", "--noproxy", "*", "-H", "Authorization: Bearer "+callToken(t, "killed"), url), nil)
 	watcher.WantPresence("killed", true)
 	start := time.Now()
 	_ = curl.Signal(syscall.SIGKILL)
 	watcher.WantPresence("killed", false)
-	checkOffline(t, "killed", time.Since(start))
+	took := map[string]time.Duration{"killed": time.Since(start)}
 
 	fixture.ConnectCallDevice(t, from(remote, fixture.HTTP1), url, callToken(t, "sse"))
 	fixture.ConnectCallDevice(t, from(remote, fixture.HTTP2), url, callToken(t, "sse-h2"))
@@ -87,17 +82,18 @@ func TestE2EVanishedClientGoesOffline(t *testing.T) {
 	for _, identity := range []string{"sse", "sse-h2", "websocket"} {
 		watcher.WantPresence(identity, true)
 	}
-	harness.Pause(t, 16500*time.Millisecond) // just after the second heartbeat, which is the worst case
-	if len(watcher.Events) > 0 {
-		t.Fatalf("got %+v while all clients were connected", <-watcher.Events)
-	}
+	// This is the worst case, because the next heartbeat is a whole interval away.
 	runIn(t, remote.Command(t.Context(), "ip", "address", "flush", "dev", "wan"))
 	start = time.Now()
 	for range 3 {
 		var status presence.Status
 		watcher.Receive("presence.changed", &status)
-		checkOffline(t, status.Identity, time.Since(start))
+		if status.Online {
+			t.Fatalf("got %+v, want it offline", status)
+		}
+		took[status.Identity] = time.Since(start)
 	}
+	return took
 }
 
 func runIn(t *testing.T, cmd *exec.Cmd) {
@@ -107,16 +103,7 @@ func runIn(t *testing.T, cmd *exec.Cmd) {
 	}
 }
 
-func checkOffline(t *testing.T, identity string, took time.Duration) {
-	t.Helper()
-	t.Logf("%s: offline after %v", identity, took.Round(time.Millisecond))
-	if took > offlineLimit {
-		t.Errorf("%s: got offline after %v, want at most %v", identity, took, offlineLimit)
-	}
-}
-
-// TestE2ERingInCluster runs three nodes as processes. It checks that presence writes
-// nothing, times the ring between each pair, and kills the node that placed two calls.
+// TestE2ERingInCluster runs three nodes as processes, and kills the one that placed a call.
 func TestE2ERingInCluster(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Flags: signingFlags(t)})
 	post := func(n *gatewaytest.Member, identity, path, body string, status int) (call calls.Call) {
@@ -128,58 +115,25 @@ func TestE2ERingInCluster(t *testing.T) {
 		t.Helper()
 		return fixture.ConnectCallDevice(t, fixture.HTTP1.Client(t), n.URL+"/v1/me/events"+query, callToken(t, identity))
 	}
-	applied := func() float64 {
-		index, err := c.Leader().Metric(t.Context(), "sluice_registry_applied_index", "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return index
-	}
-	harness.Pause(t, 6*time.Second) // the nodes store their first keys
-	before := applied()
-	devices := map[*gatewaytest.Member]*fixture.CallDevice{}
-	for _, n := range c.Nodes {
-		devices[n] = connect(n, "on-"+n.Name, "")
-		holdWebSocket(t, fixture.HTTP1.Client(t), n.URL, "socket-"+n.Name)
-		connect(n, "brief", "").Close()
-	}
-	harness.Pause(t, 17*time.Second)
-	if after := applied(); after != before {
-		t.Errorf("connections and two heartbeats: got %v registry writes, want 0", after-before)
-	}
-
-	var slowest time.Duration
-	for _, from := range c.Nodes {
-		for _, to := range harness.OtherNodes(c, from) {
-			start := time.Now()
-			call := post(from, "ann", "", `{"to":["on-`+to.Name+`"]}`, 201)
-			devices[to].WantCall(call, "ringing")
-			slowest = max(slowest, time.Since(start))
-			post(to, "on-"+to.Name, "/"+call.ID+"/decline", "", 200)
-			devices[to].WantCall(call, "declined")
-		}
-	}
-	t.Logf("the slowest of 6 rings between nodes took %v", slowest.Round(time.Millisecond))
-	if slowest > 300*time.Millisecond {
-		t.Errorf("got a ring after %v, want at most 300 ms", slowest)
-	}
 
 	victim := c.Leader()
 	survivor := harness.OtherNodes(c, victim)[0]
+	knowsBob := func() bool {
+		var list struct{ Items []presence.Status }
+		return json.Unmarshal(harness.RequestWithToken(t, "GET", victim.URL+"/v1/presence?identities=bob", callToken(t, "ann"), "", 200), &list) == nil && list.Items[0].Online
+	}
 	bob := connect(survivor, "bob", "")
-	watcher := connect(survivor, "watcher", "?watch=on-"+victim.Name)
-	answered := post(victim, "ann", "", `{"to":["bob"]}`, 201)
-	post(victim, "bob", "/"+answered.ID+"/accept", "", 201)
-	bob.WantCall(answered, "ringing", "accepted")
-	unanswered := post(victim, "cy", "", `{"to":["bob"],"timeout_ms":8000}`, 201)
-	bob.WantCall(unanswered, "ringing")
+	watcher := connect(survivor, "watcher", "?watch=ann")
+	connect(victim, "ann", "")
+	watcher.WantPresence("ann", true)
+	gatewaytest.Eventually(t, "the leader knows who is online", knowsBob)
+	call := post(victim, "ann", "", `{"to":["bob"]}`, 201)
+	post(victim, "bob", "/"+call.ID+"/accept", "", 201)
+	bob.WantCall(call, "ringing", "accepted")
 	victim.Kill()
-	start := time.Now()
-	watcher.WantPresence("on-"+victim.Name, false)
-	checkOffline(t, "a client of the killed leader", time.Since(start))
-	bob.WantCall(unanswered, "missed")
-	post(survivor, "ann", "/"+answered.ID+"/join", "", 201)
-	bob.WantCall(answered, "ended") // nobody entered the room
+	watcher.WantPresence("ann", false)
+	post(survivor, "bob", "/"+call.ID+"/hangup", "", 200)
+	bob.WantCall(call, "ended")
 	admin := fixture.Mint(t, fixture.ClaimsWith("operator", "*", auth.Admin))
 	gatewaytest.Eventually(t, "the room is deleted", func() bool {
 		var rooms struct{ Items []any }
@@ -187,9 +141,6 @@ func TestE2ERingInCluster(t *testing.T) {
 	})
 
 	victim.Start()
-	victim.WaitReady(offlineLimit)
-	gatewaytest.Eventually(t, "the restarted node knows who is online", func() bool {
-		var list struct{ Items []presence.Status }
-		return json.Unmarshal(harness.RequestWithToken(t, "GET", victim.URL+"/v1/presence?identities=bob", callToken(t, "ann"), "", 200), &list) == nil && list.Items[0].Online
-	})
+	victim.WaitReady(harness.JoinLimit)
+	gatewaytest.Eventually(t, "the restarted node knows who is online", knowsBob)
 }

@@ -14,32 +14,34 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// CheckSessions checks that the node has only healthy sessions, and how many are viewers.
-func (c *DirectCall) CheckSessions(viewers int) {
+// AwaitSessions waits until the node has only healthy sessions, with that many viewers among them.
+func (c *DirectCall) AwaitSessions(viewers int) {
 	c.T.Helper()
-	var list struct {
-		Items []struct{ Role, State, Cause string }
-	}
-	c.Request("GET", "/v1/rooms/duo/sessions", "", &list)
-	for _, s := range list.Items {
-		if s.Role == "viewer" {
-			viewers--
+	gatewaytest.Eventually(c.T, fmt.Sprint("all sessions are live without a cause, and ", viewers, " are viewers"), func() bool {
+		var list struct {
+			Items []struct{ Role, State, Cause string }
 		}
-		if s.State != "live" || s.Cause != "" {
-			c.T.Errorf("got the session %+v, want it live and without a cause", s)
+		c.Request("GET", "/v1/rooms/duo/sessions", "", &list)
+		found := 0
+		for _, s := range list.Items {
+			if s.State != "live" || s.Cause != "" {
+				return false
+			}
+			if s.Role == "viewer" {
+				found++
+			}
 		}
-	}
-	if viewers != 0 {
-		c.T.Errorf("got the sessions %+v, which is %d viewers too many", list.Items, -viewers)
-	}
+		return found == viewers
+	})
 }
 
-// StartLocalDirectCall starts a direct call in one browser, without TURN.
+// StartLocalDirectCall starts a direct call in one browser, without TURN. Only Ann has a
+// microphone, because processing its audio takes most of a page's CPU.
 func StartLocalDirectCall(t *testing.T) (*DirectCall, *gatewaytest.Browser, []*Guest) {
 	t.Helper()
 	c := StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto"`)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	guests := []*Guest{c.Join(b, "ann", PeerCamera), c.Join(b, "bob", PeerCamera)}
+	guests := []*Guest{c.Join(b, "ann", PeerCamera), c.Join(b, "bob", PeerCamera+"&audio=0")}
 	c.AwaitStandby(2)
 	return c, b, guests
 }
@@ -136,6 +138,15 @@ func (c *DirectCall) AwaitGateway(reason string, guests ...*Guest) {
 		g.WaitFor(`window.sluice.call.receiver.sources.size === 0 && document.querySelector('#direct').hidden`, JoinLimit)
 		g.WaitFor(PeerConnections+`.length === 0`, JoinLimit)
 	}
+}
+
+// Reset turns direct connections off and on again. That ends the minute for which a call stays
+// on the gateway.
+func (c *DirectCall) Reset() {
+	c.T.Helper()
+	c.Request("PATCH", "/v1/rooms/duo", `{"direct":"off"}`, nil)
+	c.Await("the reason off", JoinLimit, func(s DirectState) bool { return s.Reason == "off" })
+	c.Request("PATCH", "/v1/rooms/duo", `{"direct":"auto"}`, nil)
 }
 
 // PeerConnections is a page's open connections to other browsers. The gateway is ICE-lite.

@@ -37,7 +37,6 @@ func (g *Guest) WatchFrames(of string) {
 	g.Eval(fmt.Sprintf(`((tile) => {
 		const shown = [performance.now()], seen = new WeakSet();
 		(window.shown ??= {})[%q] = shown;
-		new MutationObserver(() => { shown.moved = performance.now(); }).observe(tile, {attributeFilter: ['data-path']});
 		const watch = () => tile.querySelectorAll('video').forEach((video) => {
 			if (seen.has(video)) return;
 			seen.add(video);
@@ -59,20 +58,41 @@ func (g *Guest) WatchFrames(of string) {
 	g.WaitFor(fmt.Sprintf("window.shown[%q].length > 1", of), JoinLimit) // counting starts at the first callback
 }
 
-// CheckGap waits for more frames, and then checks the longest time without one since
-// WatchFrames.
-func (g *Guest) CheckGap(t *testing.T, of string, limit time.Duration) {
-	t.Helper()
-	var frames float64
-	var longest struct{ MS, AfterMove float64 }
+// LongestGap waits for a second's worth of frames, and returns the longest time without one
+// since WatchFrames or the previous call.
+func (g *Guest) LongestGap(of string) time.Duration {
+	var frames, longest float64
 	shown := fmt.Sprintf("window.shown[%q]", of)
 	g.Eval(shown+".length", &frames)
-	g.WaitFor(fmt.Sprintf("%s.length > %v", shown, frames+30), JoinLimit)
-	g.Eval(shown+`.slice(1).map((at, i) => ({ms: at - `+shown+`[i], afterMove: `+shown+`[i] - `+shown+`.moved})).sort((a, b) => b.ms - a.ms)[0]`, &longest)
-	gap := time.Duration(longest.MS) * time.Millisecond
-	t.Logf("%s's longest gap in %s's video: %v, from %+.0f ms after the move", g.Name, of, gap, longest.AfterMove)
-	if gap > limit {
-		t.Errorf("%s's longest gap in %s's video: got %v, want at most %v", g.Name, of, gap, limit)
+	g.WaitFor(fmt.Sprintf("%s.length > %v", shown, frames+15), JoinLimit)
+	g.Eval(`((times) => Math.max(...times.slice(1).map((at, i) => at - times[i])))(`+shown+`.splice(0, Infinity, `+shown+`.at(-1)))`, &longest)
+	return Milliseconds(longest)
+}
+
+// Swap describes the moment at which a tile's video got another stream.
+type Swap struct {
+	OldIsLive   bool // the connection of the previous stream was still open
+	NewHasFrame bool // the cover was showing a frame of the next one
+}
+
+// WatchSwaps starts to note the changes of stream in the guest's tile of another's camera. The
+// returned function lists them.
+func (g *Guest) WatchSwaps(of string) func() []Swap {
+	g.Eval(fmt.Sprintf(`((tile) => {
+		const swaps = (window.swaps ??= {})[%q] = [];
+		const {get, set} = Object.getOwnPropertyDescriptor(HTMLMediaElement.prototype, 'srcObject');
+		Object.defineProperty(tile.querySelector('video'), 'srcObject', {get, configurable: true, set(stream) {
+			const covers = [...tile.querySelectorAll('.cover')].filter((cover) => cover.srcObject === stream && cover.style.opacity !== '0');
+			swaps.push({
+				oldIsLive: this.srcObject?.getVideoTracks()[0]?.readyState === 'live',
+				newHasFrame: covers.some((cover) => cover.readyState >= cover.HAVE_CURRENT_DATA && cover.videoWidth > 0),
+			});
+			set.call(this, stream);
+		}});
+	})(%s)`, of, Tile(of, "camera")), nil)
+	return func() (swaps []Swap) {
+		g.Eval(fmt.Sprintf("window.swaps[%q]", of), &swaps)
+		return swaps
 	}
 }
 

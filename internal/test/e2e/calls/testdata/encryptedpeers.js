@@ -2,8 +2,9 @@
 // receiving one has decoded after some seconds of media.
 async ({ senderEncrypts, receiverEncrypts, negotiation }) => {
   const { parseKey, startEncryption } = await import(document.querySelector('link[href$="/encryption/encryption.js"]').href);
-  window.encrypting ??= await startEncryption(await parseKey(location.hash.split('=')[1], 'secret'), () => {}, new AbortController().signal);
-  const [sender, receiver] = [senderEncrypts, receiverEncrypts].map((encrypts) => (encrypts ? window.encrypting({}) : new RTCPeerConnection()));
+  window.encryption ??= parseKey(location.hash.split('=')[1], 'secret').then((key) => startEncryption(key, () => {}, new AbortController().signal));
+  const encrypting = await window.encryption;
+  const [sender, receiver] = [senderEncrypts, receiverEncrypts].map((encrypts) => (encrypts ? encrypting({}) : new RTCPeerConnection()));
   const stream = document.querySelector('#preview').srcObject;
   const addTracks = (pc) => stream.getTracks().forEach((track) => pc.addTrack(track, stream));
   const pause = () => new Promise((resolve) => { setTimeout(resolve, 200); });
