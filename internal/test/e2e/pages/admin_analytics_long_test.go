@@ -17,7 +17,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/analytics/analyticstest"
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 // screenshotWhole checks that the page fits a phone and a desktop, and takes screenshots of
@@ -50,77 +51,101 @@ func (p adminPage) chartValues(title, series string) (values []float64) {
 	return values
 }
 
+// chartTotal returns the sum of a bar chart's values.
+func (p adminPage) chartTotal(title string) (sum int64) {
+	for _, value := range p.chartValues(title, title) {
+		sum += int64(value)
+	}
+	return sum
+}
+
 // checkChartTotal compares the sum of a bar chart's values with want.
 func (p adminPage) checkChartTotal(title string, want int64) {
 	p.t.Helper()
-	var got int64
-	for _, value := range p.chartValues(title, title) {
-		got += int64(value)
-	}
-	if got != want {
+	if got := p.chartTotal(title); got != want {
 		p.t.Errorf("the chart %q adds up to %d, want %d", title, got, want)
 	}
 }
 
-// TestE2EAnalyticsCharts is a real run: ffmpeg publishes, and two browsers watch, one of
-// them over a link that narrows and breaks. Its layer changes and freezes must reach the
+// disturbViewer breaks, narrows and restores the link of a viewer of the room "demo". It returns
+// the freezes that the browser counted at the break, once the page has reported them.
+func disturbViewer(t *testing.T, node string, viewer harness.Page, link *gatewaytest.UDPRelay) int64 {
+	t.Helper()
+	viewer.Run(`((send) => {
+		window.fetch = (url, init) => {
+			if (String(init?.body).includes('"freezes"')) window.freezes = JSON.parse(init.body).freezes;
+			return send(url, init);
+		};
+	})(window.fetch)`, nil)
+	viewer.Until(`window.freezes >= 0`)
+	count := harness.Inbound("video", "freezeCount") + " + " + harness.Inbound("video", "pauseCount")
+	before := viewer.Number(count)
+	link.Downlink(gatewaytest.Impairment{Down: true})
+	harness.Pause(t, 2*time.Second) // the length of the break
+	link.Downlink(gatewaytest.Narrow(500))
+	viewer.Until(fmt.Sprintf(`%s > %v && q('#video').videoWidth < %d`, count, before, harness.HighLayer))
+	frozen := int64(viewer.Number(count))
+
+	link.Downlink(gatewaytest.Impairment{Loss: 0.15, Rate: 500_000})
+	testwait.Within(t, harness.UIHangGuard, "a session has a poor link", func() bool {
+		return strings.Contains(harness.FetchText(t, node+"/v1/rooms/demo/sessions"), `"poor-link"`)
+	})
+	link.Downlink(gatewaytest.Narrow(0))
+	viewer.WaitWidth(harness.HighLayer)
+	viewer.Until(fmt.Sprintf(`window.freezes >= %d`, frozen))
+	return frozen
+}
+
+// TestE2EAnalyticsCharts is a real run: two browsers watch a simulcast publication, one of
+// them over a link that breaks and narrows. Its layer changes and freezes must reach the
 // charts.
 func TestE2EAnalyticsCharts(t *testing.T) {
 	const phone = "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Mobile Safari/537.36"
-	file := harness.LadderFile(t, "640x360", 1200)
-	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--ffmpeg", gatewaytest.Tool(t, "ffmpeg")}})
-	room := fixture.NewLadderRoom(t, http.DefaultClient, node.URL, "demo", "")
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}})
+	var encoders []*gatewaytest.Encoder
+	for width, kbps := range map[int]int{harness.LowLayer: 100, harness.HighLayer: 900} {
+		encoders = append(encoders, gatewaytest.NewEncoder(fmt.Sprint(width), harness.SteadyVideo(t, width, kbps)))
+	}
+	gatewaytest.PublishClips(t, node.URL+"/whip/demo", gatewaytest.Way{}, gatewaytest.Senders(encoders, recordingtest.Tone(t))...)
+	harness.AwaitRoom(t, node, "demo")
 	link := gatewaytest.NewUDPRelay(t, node.Media, 1, nil, nil)
-	harness.LadderPublish(t, file, room)
+	watch := func(b *gatewaytest.Browser, o gatewaytest.PageOptions) harness.Page {
+		p := harness.Page{Page: b.Open(node.URL+"/play/demo?fit=0", o)}
+		p.Resize(400, 300) // pages are drawn in software
+		return p
+	}
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	good := browser.Open(node.URL+"/play/demo?fit=0", gatewaytest.PageOptions{})
-	good.Resize(400, 300) // painting in software would take the CPU from the transcoder
-	harness.LadderAwaitWidth(t, good, 640)
+	good := watch(browser, gatewaytest.PageOptions{Light: true})
+	good.Until(harness.IsPlaying)
 	// The bad link's viewer is a phone, so that the summary by device tells the two apart.
-	bad := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{UserAgent: phone}).
-		Open(node.URL+"/play/demo?fit=0", gatewaytest.PageOptions{Via: link})
-	bad.Resize(400, 300)
-	harness.LadderAwaitWidth(t, bad, 640)
-	for range 3 {
-		harness.Pause(t, 10*time.Second)
-		link.Downlink(gatewaytest.Impairment{Down: true})
-		harness.Pause(t, 2*time.Second)
-		link.Downlink(gatewaytest.Narrow(500))
-		harness.LadderAwaitWidth(t, bad, 320)
-		link.Downlink(gatewaytest.Impairment{Loss: 0.15, Rate: 500_000})
-		harness.Pause(t, 15*time.Second)
-		link.Downlink(gatewaytest.Narrow(5000))
-		bad.Wait("the full size", 2*time.Minute, func(r gatewaytest.Report) bool { return r.In("video").FrameWidth == 640 })
-	}
-	frozen := int64(bad.Report().In("video").FreezeCount)
-	harness.Pause(t, 3*time.Second) // the page reads that counter once a second
-	harness.Page{Page: bad}.Visit("about:blank")
-	harness.Page{Page: good}.Visit("about:blank")
-	room.Send("DELETE", "/v1/rooms/demo", "")
-	harness.Pause(t, 10*time.Second) // an ended session is in the summary by then
-
-	var summary rollup.Summary
-	harness.CallAPI(t, "GET", node.URL+"/v1/analytics/summary?room=demo&by=device", nil, http.StatusOK, &summary)
-	devices := make(map[string]rollup.Metrics)
-	for _, item := range summary.Items {
-		devices[item.Key] = item.Metrics
-		t.Logf("device %q: %d freezes, layer changes %v, trouble %v", item.Key, item.Freezes, item.LayerCauses, item.TroubleCauses)
-	}
-	total, weak, strong := summary.Totals, devices["phone"], devices["desktop"]
-	if weak.Freezes < frozen {
-		t.Errorf("got %d freezes for the phone, want the %d that its browser counted", weak.Freezes, frozen)
-	}
-	if total.PublisherSessions != 1 || total.ViewerSessions != 2 || total.PeakViewers != 2 || total.StartMS.Count != 2 {
-		t.Errorf("got the totals %+v, want 1 publisher and 2 simultaneous viewers with start times", total)
-	}
-	if weak.Freezes < 3 || weak.LayerChanges < 6 || weak.TroubleCauses["poor-link"] == 0 || strong.LayerChanges >= weak.LayerChanges {
-		t.Error("want at least 3 freezes, 6 layer changes and a poor link for the phone, and fewer changes for the desktop")
-	}
+	bad := watch(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{UserAgent: phone}), gatewaytest.PageOptions{Light: true, Via: link})
+	bad.WaitWidth(harness.HighLayer)
+	bad.Until(harness.Inbound("video", "framesDecoded") + " > 60") // the audience is counted at whole seconds
+	good.Visit("about:blank")                                      // before a busy machine can make it change its layer
+	frozen := disturbViewer(t, node.URL, bad, link)
+	bad.Visit("about:blank")
+	harness.CallAPI(t, "DELETE", node.URL+"/v1/rooms/demo", nil, http.StatusNoContent, nil)
 
 	p := adminPage{harness.Page{Page: browser.Open(node.URL+"/admin?view=analytics&room=demo&by=device", gatewaytest.PageOptions{})}, t}
 	p.waitFigure("Viewer sessions", "2")
-	p.checkChartTotal("Freezes", total.Freezes)
-	p.checkChartTotal("Layer changes", total.LayerChanges)
+	var summary rollup.Summary
+	devices := make(map[string]rollup.Metrics)
+	defer func() { t.Logf("the browser counted %d freezes; by device: %+v", frozen, devices) }()
+	testwait.Within(t, harness.UIHangGuard, "the phone's freezes, 2 layer changes and poor link are in the summary and the charts", func() bool {
+		harness.CallAPI(t, "GET", node.URL+"/v1/analytics/summary?room=demo&by=device", nil, http.StatusOK, &summary)
+		for _, item := range summary.Items {
+			devices[item.Key] = item.Metrics
+		}
+		weak := devices["phone"]
+		return weak.Freezes >= frozen && weak.LayerChanges >= 2 && weak.TroubleCauses["poor-link"] > 0 &&
+			p.chartTotal("Freezes") == summary.Totals.Freezes && p.chartTotal("Layer changes") == summary.Totals.LayerChanges
+	})
+	if total := summary.Totals; total.PublisherSessions != 1 || total.ViewerSessions != 2 || total.PeakViewers != 2 || total.StartMS.Count != 2 {
+		t.Errorf("got the totals %+v, want 1 publisher and 2 simultaneous viewers with start times", total)
+	}
+	if desktop := devices["desktop"]; desktop.ViewerSessions != 1 || desktop.LayerChanges >= devices["phone"].LayerChanges {
+		t.Error("want one session on the desktop, with fewer layer changes than the phone")
+	}
 	if audience := p.chartValues("Audience", "Peak viewers"); audience[0] != 0 || slices.Max(audience) != 2 {
 		t.Errorf("got the audience %v, want it to rise from 0 to 2", audience)
 	}

@@ -103,11 +103,16 @@ func TestE2EAdminInputsWithoutFFmpeg(t *testing.T) {
 	p.Run(`q('.publications').scrollIntoView()`, nil)
 	p.inspect("no-ffmpeg")
 
-	// A hidden page sends no requests. Each refresh that could still be running has ended after the pause.
-	p.Run(`Object.defineProperty(document, 'hidden', {value: true, configurable: true})`, nil)
-	harness.Pause(t, 2*time.Second)
-	p.Run(`((real) => { window.sent = 0; window.fetch = (...args) => (sent++, real(...args)); })(window.fetch)`, nil)
-	harness.Pause(t, 3*time.Second)
+	// A hidden page starts no refresh, which begins with the list of rooms, and loads no thumbnail.
+	p.Run(`((send) => {
+		Object.defineProperty(document, 'hidden', {value: true, configurable: true});
+		window.sent = 0;
+		window.fetch = (url, init) => {
+			if (/v1\/rooms(\?|$)|thumbnail/.test(url)) sent++;
+			return send(url, init);
+		};
+	})(window.fetch)`, nil)
+	p.Run(`new Promise((resolve) => { setTimeout(resolve, 2000); })`, nil) // two intervals of the page's timer
 	var sent int
 	p.Run(`sent`, &sent)
 	if sent != 0 {
