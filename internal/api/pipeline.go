@@ -220,9 +220,10 @@ func (s *Server) observe(r *Request, route *Route, res result) {
 		log, message = s.cfg.Log.Error, "request failed"
 	}
 	room, err := r.Room(), res.err
-	// Without valid credentials, the name may be a token that only the auth webhook knows.
+	// Without valid credentials, the name may contain a key, or be a token that only the auth webhook knows.
 	refused := res.status == http.StatusUnauthorized || res.problem == "too-many-failures"
-	if refused || access.ResemblesInvite(room) || !name.Valid(room) || s.cfg.Access.IsSecret(r.Context(), room, r.Credentials.Token) {
+	anonymous := r.Credentials.Token == "" && s.cfg.Access.Enabled()
+	if refused || anonymous || access.ResemblesInvite(room) || !name.Valid(room) || s.cfg.Access.IsSecret(r.Context(), room, r.Credentials.Token) {
 		room, err = s.hideUnknownRoom(room, err)
 	}
 	log(message, "request", res.id, "method", r.Method, "route", route.Path, "room", room,

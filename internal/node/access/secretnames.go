@@ -13,7 +13,7 @@ const minEmbeddedToken = 16
 var streamKeySyntax = regexp.MustCompile(StreamKeyPrefix + `.+_[A-Z2-7]{16}`)
 
 // inviteSyntax matches the end of an invite's secret, which a client's own names can have too.
-var inviteSyntax = regexp.MustCompile(`\.[A-Z2-7]{26}$`)
+var inviteSyntax = regexp.MustCompile(`\.[A-Z2-7]{26}`)
 
 // ResemblesInvite reports whether a name may be the secret of an invite, and is better not logged.
 func ResemblesInvite(name string) bool { return inviteSyntax.MatchString(name) }
