@@ -109,6 +109,7 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	}
 	turn := cfg.turn(g.MediaAddr(), g.http.Addr(), g.url)
 	turn.Node, turn.Ports, turn.Sessions, turn.Log, turn.Env = g.node, g.http.Ports, g.media.Sessions, g.log, cfg.Env
+	turn.Memory = g.memory
 	g.turn, err = iceserver.Listen(turn)
 	return err
 }

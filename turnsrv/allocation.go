@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
@@ -22,6 +24,7 @@ type allocation struct {
 	local   netip.Addr // the address that the client sends to; zero if the socket has only one
 	relayed netip.AddrPort
 	account account
+	memory  *memory.Account
 	name    string // username
 	key     []byte // MESSAGE-INTEGRITY key; valid for the allocation's lifetime
 	rate    rateLimiter
@@ -37,6 +40,24 @@ type allocation struct {
 	bound  []*peer   // the peers that have a channel
 	socket *udp.Conn // to other nodes; nil until first needed
 	ended  bool
+}
+
+// allocationSize estimates the bytes of an allocation's goroutine, timers and maps.
+const allocationSize = 12 << 10
+
+// charge opens the allocation's account, and reports whether the ledger admits it. One that belongs to
+// a session was admitted with that.
+func (a *allocation) charge(hasSession bool) bool {
+	owner := memory.Owner{Holder: fairshare.Holder{Subnet: fairshare.Subnet(a.client.Addr())}}
+	a.memory = a.server.cfg.Memory.Open(owner, memory.Sessions)
+	a.memory.Set(allocationSize)
+	return hasSession || a.memory.Check() == nil
+}
+
+// drop ends the allocation, and closes its TCP or TLS connection.
+func (a *allocation) drop() {
+	a.end()
+	a.conn.transport.closeAfterFlush()
 }
 
 // peer is a media address that the client sends to.
@@ -286,6 +307,7 @@ func (a *allocation) end() {
 	a.once.Do(func() {
 		a.conn.removeAllocation(a)
 		a.server.release(a)
+		a.memory.Close()
 		a.mu.Lock()
 		a.ended = true
 		peers, socket := a.peers, a.socket

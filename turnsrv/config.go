@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // Config configures a Server.
@@ -40,6 +41,9 @@ type Config struct {
 
 	Limits Limits
 	Log    *slog.Logger
+
+	// Memory is set by the node. Its type is internal, so other programs leave it nil.
+	Memory *memory.Ledger
 
 	// Env is for the tests of this module. Leave it nil.
 	Env *env.Env

@@ -151,8 +151,8 @@ const (
 	maxPending = 1 << 20
 	// minPending replaces maxPending while the client has to give way. No larger buffer is kept.
 	minPending = 128 << 10
-	// streamSize estimates the bytes of a connection's goroutines, read buffer and allocation.
-	streamSize = 32 << 10
+	// streamSize estimates the bytes of a connection's goroutines and read buffer.
+	streamSize = 20 << 10
 	// maxUnadmitted replaces maxPending until the first allocation.
 	maxUnadmitted = 16 << 10
 	// writeTimeout limits each write of the pending data.

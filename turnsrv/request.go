@@ -117,10 +117,6 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
 		return false
 	}
-	if sc, ok := pc.transport.(*streamConn); ok && sc.memory.Check() != nil {
-		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
-		return false
-	}
 	if !s.hasQuota(acct) {
 		pc.refuse(stun.CodeAllocQuotaReached, RefusedQuota)
 		return false
@@ -135,12 +131,14 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		name: username, key: r.key, closed: make(chan struct{}),
 		hosts: make(map[netip.Addr]bool), peers: make(map[netip.AddrPort]*peer),
 	}
-	if !s.admit(r.admitted) {
+	if !r.admitted.charge(l.hasSession()) || !s.admit(r.admitted) {
+		r.admitted.memory.Close()
 		s.freePort(port)
 		r.admitted = nil
 		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
 		return false
 	}
+	r.admitted.memory.OnEnd(r.admitted.drop)
 	return true
 }
 

@@ -109,8 +109,7 @@ func (s *Server) End(session string) {
 	}
 	s.mu.Unlock()
 	for _, a := range ended {
-		a.end()
-		a.conn.transport.closeAfterFlush()
+		a.drop()
 	}
 }
 

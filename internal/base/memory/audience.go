@@ -8,12 +8,14 @@ import "slices"
 // minLagging is the bytes of a client's queues beyond which it is not keeping up.
 const minLagging = 64 << 10
 
-// sumAudiences returns the bytes that each audience holds for a use, by credential. Ledger.mu is held.
-func sumAudiences(entries []entry, use Use) map[string]int64 {
+// sumAudiences returns the bytes that each audience holds for some uses, by credential. Ledger.mu is held.
+func sumAudiences(entries []entry, uses ...Use) map[string]int64 {
 	sums := map[string]int64{}
 	for _, e := range entries {
 		if h := e.owner.Holder; h.Subnet.IsValid() {
-			sums[h.Credential] += e.sum(use)
+			for _, use := range uses {
+				sums[h.Credential] += e.sum(use)
+			}
 		}
 	}
 	return sums
@@ -30,6 +32,22 @@ func (l *Ledger) lagging(entries []entry, largest caller) []entry {
 	slow := slices.DeleteFunc(slices.Clone(entries), func(e entry) bool { return e.sum(Queues) <= minLagging || largest.includes(e.owner) })
 	sums := sumAudiences(slow, Queues)
 	return slices.DeleteFunc(slow, func(e entry) bool { return !l.inLargeAudience(e.owner, sums) })
+}
+
+// crowdedAt returns the load beyond which a large audience is not admitted.
+func (l *Ledger) crowdedAt() int64 { return l.limit.Load() / 20 * 19 }
+
+// overgrown returns the clients of a large audience that has itself taken half of what is in use
+// beyond crowdedAt: its connections and queues can still grow after their admission. l.mu is held.
+func (l *Ledger) overgrown(entries []entry, largest caller, excess int64) []entry {
+	if l.uncrowded == nil {
+		return nil
+	}
+	sums, beyond := sumAudiences(entries, Sessions, Queues), l.limit.Load()+excess-l.crowdedAt()
+	return slices.DeleteFunc(slices.Clone(entries), func(e entry) bool {
+		credential := e.owner.Holder.Credential
+		return !l.inLargeAudience(e.owner, sums) || largest.includes(e.owner) || sums[credential]-l.uncrowded[credential] < beyond/2
+	})
 }
 
 // queuesOf returns the accounts and parts of entries that count queues. Ledger.mu is held.

@@ -56,11 +56,15 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 		l.fullSince = time.Now()
 	}
 	if !l.isShort() {
+		l.uncrowded = nil
 		l.wakeAt.Store(l.shortAt())
 		l.mu.Unlock()
 		return 0, ""
 	}
 	entries := l.entries()
+	if l.load() <= l.crowdedAt() || l.uncrowded == nil {
+		l.uncrowded = sumAudiences(entries, Sessions, Queues)
+	}
 	held := l.rank(slices.Clone(entries))
 	if len(held) > 0 {
 		room = slices.MaxFunc(held, byLoad).owner.Room
@@ -149,7 +153,7 @@ func (l *Ledger) check(a *Account) error {
 	limit := l.limit.Load()
 	full := l.load() > limit/10*9 && l.largest.load < limit/8
 	// Nor may an audience grow until the largest caller's sessions end.
-	crowds := l.load() > limit/20*19 && l.inLargeAudience(a.owner, l.audiences)
+	crowds := l.load() > l.crowdedAt() && l.inLargeAudience(a.owner, l.audiences)
 	if full || crowds || l.largest.includes(a.owner) {
 		l.refused++
 		return ErrShort

@@ -97,7 +97,8 @@ func largestGroup(entries []entry, c caller) (largest group, load int64) {
 			continue
 		}
 		for _, e := range entries {
-			if g, known := e.owner.group(kind); known {
+			// Within a caller, the connections that belong to no room are a group too.
+			if g, known := e.owner.group(kind); known || kind == byRoom && c.groups != nil {
 				loads[g] += e.load
 			}
 		}

@@ -8,7 +8,8 @@ import (
 
 // overLimit chooses the entries that answer for what exceeds the limit, and how many of their bytes
 // must end. No admitted work ends for clients that have not been admitted, which have limits of
-// their own. A lagging audience has a tick to drop its queues, and then ends first. l.mu is held.
+// their own. A lagging audience has a tick to drop its queues, and then ends first, as does one
+// that has grown. l.mu is held.
 func (l *Ledger) overLimit(entries []entry) (held []entry, goal int64) {
 	largest, held := largestCaller(slices.Clone(entries))
 	excess := -l.limit.Load()
@@ -24,6 +25,9 @@ func (l *Ledger) overLimit(entries []entry) (held []entry, goal int64) {
 	}
 	for _, e := range lagging {
 		excess -= e.sum(Queues)
+	}
+	if grown := l.overgrown(entries, largest, excess); len(grown) > 0 {
+		return grown, excess
 	}
 	return held, min(excess, largest.load/4+1)
 }

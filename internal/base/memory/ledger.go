@@ -79,6 +79,7 @@ type Ledger struct {
 	largest   caller           // when memory was last short
 	audiences map[string]int64 // their bytes for Sessions then
 	ranked    time.Time        // when largest was found
+	uncrowded map[string]int64 // and for Queues too, when the load was last below crowdedAt; nil unless memory is short
 	fullSince time.Time        // when admitted work began to exceed the limit; zero while it does not
 	refused   uint64
 	ended     uint64

@@ -247,6 +247,45 @@ func TestQueuesThatDoNotShrinkEnd(t *testing.T) {
 	})
 }
 
+func TestAudienceAnswersForItsGrowth(t *testing.T) {
+	for _, grows := range []string{"audience", "cameras"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLedger(t, nil)
+			cameras := hold(l, Owner{fairshare.Holder{Credential: "admin"}, "cameras"}, Sessions, 64*mib)
+			var queues []*Account
+			for i := range 1000 {
+				queues = append(queues, hold(l, owner(i, "", "", ""), Sessions, 30<<10).Part(Queues))
+			}
+			settle()
+			if grows == "cameras" {
+				cameras.Add(16 * mib)
+			} else {
+				for _, queue := range queues {
+					queue.Set(16 << 10)
+				}
+			}
+			settle()
+			u := l.Usage(0)
+			if u.Ratio > 1 || cameras.Ended() != (grows == "cameras") || grows == "cameras" && u.Ended != 1 {
+				t.Errorf("growth of the %s: got %.2f of the limit, %d ended, the cameras among them: %t", grows, u.Ratio, u.Ended, cameras.Ended())
+			}
+		})
+	}
+}
+
+func TestConnectionsWithoutARoomGiveWayToViewers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLedger(t, nil)
+		for i := range 30 {
+			hold(l, owner(i, "", "", "show"), Sessions, mib)
+			hold(l, owner(100+i, "", "", ""), Sessions, 2*mib)
+		}
+		if isRefused(l, owner(200, "", "", "show")) || !isRefused(l, owner(201, "", "", "")) {
+			t.Error("want a viewer admitted, and another connection refused")
+		}
+	})
+}
+
 func TestRoomOutputsCountForTheirPublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLedger(t, nil)

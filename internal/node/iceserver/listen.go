@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -38,6 +39,7 @@ type Config struct {
 	Node     *node.Node
 	Ports    *ports.Ports
 	Sessions *session.Table
+	Memory   *memory.Ledger
 	Log      *slog.Logger
 	Env      *env.Env
 }
@@ -48,7 +50,7 @@ func Listen(cfg Config) (_ *TURN, err error) {
 	sessions := cfg.Sessions
 	server := turnsrv.Config{
 		Keys: t.keys.all, Refused: sessions.RelayRefused, Media: MediaAddrs(sessions), Relayed: relayAddrs(sessions),
-		Limits: turnsrv.DefaultLimits(), Log: cfg.Log, Env: cfg.Env,
+		Limits: turnsrv.DefaultLimits(), Memory: cfg.Memory, Log: cfg.Log, Env: cfg.Env,
 		Ended: func(id string) bool {
 			return node.OfSession(id) == cfg.Node.ID &&
 				!slices.ContainsFunc(sessions.List(), func(s *session.Session) bool { return session.PublicID(s.ID()) == id })
