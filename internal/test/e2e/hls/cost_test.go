@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -96,8 +97,6 @@ func TestE2EHLSServingRate(t *testing.T) {
 				file.name, rate.size, []string{"the node", "nginx"}[i], rate.perSecond, rate.perSecond*gigabits, rate.perCore, rate.perCore*gigabits)
 		}
 		t.Logf("%s: the node has %.2f times nginx's rate (median of 5 pairs, %.2f to %.2f)", file.name, ratio(pairs[2]), ratio(pairs[0]), ratio(pairs[4]))
-		if ratio(pairs[2]) < 0.5 {
-			t.Errorf("%s: want at least 0.5", file.name)
-		}
+		realtime.AtLeast(t, file.name+", relative to nginx", ratio(pairs[2]), 0.5)
 	}
 }

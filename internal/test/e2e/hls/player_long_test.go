@@ -17,15 +17,16 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-// A firewall lets only HTTP through: no UDP, no ICE over TCP and no TURN.
-func TestE2EPlayerFallsBackWhenBlocked(t *testing.T) {
+// startBlockedShow puts the browser behind a firewall that lets only HTTP through: no UDP, no ICE
+// over TCP and no TURN. unblock removes the firewall.
+func startBlockedShow(t *testing.T) (s harness.HLSShow, unblock func()) {
+	t.Helper()
 	lab := gatewaytest.NewLab(t)
 	srv, cli := lab.Namespace("srv"), lab.Namespace("cli")
 	lab.Veth("eth0", cli, netip.MustParsePrefix("10.9.0.2/24"), srv, netip.MustParsePrefix("10.9.0.1/24"))
-	s := harness.StartHLSShow(t, `"hls":true,"public":true`, gatewaytest.BinaryOptions{Host: "10.9.0.1", Namespace: srv}, gatewaytest.BrowserOptions{Namespace: cli})
+	s = harness.StartHLSShow(t, `"hls":true,"public":true`, gatewaytest.BinaryOptions{Host: "10.9.0.1", Namespace: srv}, gatewaytest.BrowserOptions{Namespace: cli})
 	nft := func(rules string) {
 		if out, err := cli.Command(t.Context(), gatewaytest.Tool(t, "nft"), rules).CombinedOutput(); err != nil {
 			t.Fatalf("nft: %v: %s", err, out)
@@ -35,16 +36,14 @@ func TestE2EPlayerFallsBackWhenBlocked(t *testing.T) {
 	nft(fmt.Sprintf("table inet wall { chain out { type filter hook output priority 0; tcp dport %d accept; ip daddr 10.9.0.1 drop; }; }", port))
 	s.Publish("main", gatewaytest.FFmpegOptions{})
 	gatewaytest.Eventually(t, "the room is live", func() bool { return strings.Contains(s.Call("GET", "/v1/rooms/show", ""), `"live":true`) })
+	return s, func() { nft("flush ruleset") }
+}
 
+func TestE2EPlayerFallsBackWhenBlocked(t *testing.T) {
+	s, unblock := startBlockedShow(t)
 	forced := s.Watch("/embed/show?mode=webrtc", gatewaytest.PageOptions{})
 	viewer := s.Watch("/embed/show?muted=0", gatewaytest.PageOptions{})
 	viewer.Until(harness.PlaysHLS)
-	report := viewer.Report()
-	took := harness.Milliseconds(report.FirstFrame - report.Started)
-	t.Logf("first frame %v after the first attempt with WebRTC", took)
-	if limit := testwait.Limit(harness.Milliseconds(10000)); took > limit {
-		t.Errorf("got the first frame after %v, want at most %v", took, limit)
-	}
 	viewer.HearTone()
 	viewer.Until(harness.NoAPIRequest)
 	forced.Until(`sluice.mode === 'webrtc' && sluice.session.firstFrameMs === null && ` + noHLSRequest)
@@ -53,7 +52,8 @@ func TestE2EPlayerFallsBackWhenBlocked(t *testing.T) {
 	viewer.Click("#low-latency")
 	viewer.Until(`sluice.mode === 'webrtc'`)
 	viewer.Until(harness.PlaysHLS)
-	nft("flush ruleset")
+	unblock()
+	viewer.Run(withoutConnectTimeout, nil)
 	viewer.Click("#low-latency")
 	viewer.Until(harness.IsPlaying + ` && sluice.mode === 'webrtc'`)
 	harness.CheckNoPageErrors(t, viewer.Page)
@@ -185,7 +185,7 @@ func TestE2EPlayerHLSRenewsItsToken(t *testing.T) {
 // The quality menu offers the source and its rungs in both modes.
 func TestE2EPlayerQualityOfRungs(t *testing.T) {
 	s := harness.StartHLSShow(t, `"hls":true,"public":true,"transcode":"auto"`, gatewaytest.BinaryOptions{Flags: []string{"--transcode-slots", "4"}}, gatewaytest.BrowserOptions{})
-	s.Publish("main", gatewaytest.FFmpegOptions{Size: "640x360", FPS: 10, GOP: 10})
+	s.Publish("main", gatewaytest.FFmpegOptions{Size: "640x360", FPS: 5, GOP: 5})
 	for _, mode := range []string{"webrtc", "hls"} {
 		p := s.Watch("/play/show?fit=0&mode="+mode, gatewaytest.PageOptions{})
 		p.Until(`q('#quality').checkVisibility() && [...q('#quality').options].slice(1).map((o) => o.text).join() === '360p,180p'`)

@@ -13,6 +13,12 @@ import (
 // noHLSRequest holds in a page that has requested neither a playlist nor hls.js.
 const noHLSRequest = `!performance.getEntriesByType('resource').some((entry) => /\/hls(\/|\.min\.js)/.test(entry.name))`
 
+// withoutConnectTimeout lets a page wait for WebRTC however long it takes. It disables the
+// player's timer of CONNECT_MS, after which a slow machine would fall back to HLS.
+const withoutConnectTimeout = `((native) => {
+	window.setTimeout = (callback, ms, ...args) => (ms === 4000 ? 0 : native(callback, ms, ...args));
+})(window.setTimeout)`
+
 // A viewer of a full private room gets HLS once the room offers it, and returns to WebRTC once there is a place.
 func TestE2EPlayerFallsBackWhenFull(t *testing.T) {
 	s := harness.StartHLSShow(t, `"max_viewers":1`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
@@ -43,8 +49,9 @@ func TestE2EPlayerFallsBackWhenFull(t *testing.T) {
 
 	first.Click("#pause")
 	gatewaytest.Eventually(t, "the place is free", func() bool { return strings.Contains(s.Call("GET", "/v1/rooms/show", ""), `"viewers":0`) })
-	// On a busy machine the connection may take so long that the player falls back again.
-	second.Until(`(sluice.mode === 'hls' && q('#low-latency').click(), ` + harness.IsPlaying + ` && sluice.mode === 'webrtc' && q('#mode').hidden && !q('#video').paused)`)
+	second.Run(withoutConnectTimeout, nil)
+	second.Click("#low-latency")
+	second.Until(harness.IsPlaying + ` && sluice.mode === 'webrtc' && q('#mode').hidden && !q('#video').paused`)
 	second.WaitText("#stats", "WebRTC")
 	harness.CheckNoPageErrors(t, first.Page, second.Page)
 }

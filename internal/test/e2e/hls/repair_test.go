@@ -16,6 +16,7 @@ import (
 
 // TestE2EHLSRepairRung packages sources that need the real transcoder's same-size rung.
 func TestE2EHLSRepairRung(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		source string
 		want   []string // the variants' sample entries

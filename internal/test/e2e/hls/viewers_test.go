@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -165,28 +164,29 @@ func (a *hlsAudience) parse(rendition string, body []byte) (fixture.HLSPlaylist,
 	return a.parsed[string(body)], err
 }
 
-// await waits until every viewer has got n more parts.
-func (a *hlsAudience) await(t *testing.T, n int64) {
-	t.Helper()
-	for _, v := range a.viewers {
-		v.parts.Store(0)
-	}
-	testwait.Eventually(t, "all viewers play", func() bool {
-		return t.Failed() || !slices.ContainsFunc(a.viewers, func(v *hlsViewer) bool { return v.parts.Load() < n })
-	})
+// hlsProgress is how the viewers of an audience have fared for a while.
+type hlsProgress struct {
+	fewest, most int64         // parts of a viewer
+	pause        time.Duration // the longest of any viewer
+	took         time.Duration
 }
 
-// measure returns, for the next period, the fewest parts and the longest pause of a viewer.
-func (a *hlsAudience) measure(t *testing.T, period time.Duration) (parts int64, longest time.Duration) {
+// await waits until every viewer has got n more parts, of audio and video together.
+func (a *hlsAudience) await(t *testing.T, n int64) hlsProgress {
 	t.Helper()
+	const partsPerSecond = 6
+	began := time.Now()
 	for _, v := range a.viewers {
 		v.parts.Store(0)
 		v.pause.Store(0)
 	}
-	harness.Pause(t, period)
-	parts = a.viewers[0].parts.Load()
+	testwait.Within(t, time.Duration(n)*time.Second/partsPerSecond+testwait.HangGuard, "all viewers play", func() bool {
+		return t.Failed() || !slices.ContainsFunc(a.viewers, func(v *hlsViewer) bool { return v.parts.Load() < n })
+	})
+	p := hlsProgress{fewest: a.viewers[0].parts.Load(), took: time.Since(began)}
 	for _, v := range a.viewers {
-		parts, longest = min(parts, v.parts.Load()), max(longest, time.Duration(v.pause.Load()))
+		parts := v.parts.Load()
+		p.fewest, p.most, p.pause = min(p.fewest, parts), max(p.most, parts), max(p.pause, time.Duration(v.pause.Load()))
 	}
-	return parts, longest
+	return p
 }

@@ -1,6 +1,7 @@
 package broadcast_test
 
 import (
+	"context"
 	"net/http"
 	"path"
 	"slices"
@@ -98,6 +99,48 @@ func TestHLSAcrossDrain(t *testing.T) {
 			t.Errorf("got %s, want the generation of %s", got.Path, p.Path)
 		}
 	})
+}
+
+// TestHLSOwnerStops stops a room's owner as SIGTERM does. No request of a viewer on
+// another node may fail, although the room and its publisher move.
+func TestHLSOwnerStops(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.HLSStartCluster(t, func(c *gateway.Config) {
+			if c.Node == "n1" {
+				c.DrainDeadline = 10 * time.Second
+			}
+		})
+		var viewers sync.WaitGroup
+		defer viewers.Wait()
+		playing, stop := context.WithCancel(t.Context())
+		defer stop()
+		for _, n := range nodes[1:] {
+			for _, rendition := range fixture.HLSRenditions("demo", fixture.HLSGet(t, n, "", fixture.HLSIndex).Body) {
+				viewers.Go(func() { hlsPlay(playing, t, n, rendition) })
+			}
+		}
+		time.Sleep(2 * time.Second)
+		if err := nodes[0].Stop(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(4 * time.Second)
+	})
+}
+
+// hlsPlay follows a rendition with blocking reloads until ctx is done, and fetches each new part.
+func hlsPlay(ctx context.Context, t *testing.T, n fixture.Node, rendition string) {
+	t.Helper()
+	p := fixture.HLSParse(rendition, fixture.HLSGet(t, n, "", rendition).Body)
+	for ctx.Err() == nil {
+		next := fixture.HLSParse(rendition, fixture.HLSGet(t, n, "", p.Next()).Body)
+		for _, part := range next.Parts {
+			if !slices.Contains(p.Parts, part) && !slices.Contains(next.Gaps, part) {
+				fixture.HLSGet(t, n, "", part)
+			}
+		}
+		p = next
+	}
 }
 
 // TestHLSEntersARegionOnce fetches through one node of a region, and without it once it
