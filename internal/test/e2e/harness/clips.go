@@ -101,12 +101,19 @@ func EncodeMedia(t *testing.T) (video []byte, audio [][]byte) {
 	}
 }
 
-// LadderFile encodes 4 s of H264 at 30 fps with a keyframe every 2 s, a barcode and Opus.
+// LadderFile is LadderFileAt at 30 fps.
 func LadderFile(t *testing.T, size string, kbps int) string {
 	t.Helper()
+	return LadderFileAt(t, size, kbps, 30)
+}
+
+// LadderFileAt encodes 120 frames of H264 with a keyframe every 2 s, a barcode and Opus.
+func LadderFileAt(t *testing.T, size string, kbps, fps int) string {
+	t.Helper()
 	file, rate := filepath.Join(t.TempDir(), "clip.mkv"), fmt.Sprint(kbps, "k")
-	FFmpeg(t, "-f", "lavfi", "-i", "testsrc2=r=30:s="+size+",noise=alls=6:allf=t", "-f", "lavfi", "-i", "sine=r=48000", "-t", "4", "-vf", gatewaytest.BarcodeFilter(0),
-		"-c:v", "libx264", "-preset", "superfast", "-profile:v", "baseline", "-pix_fmt", "yuv420p", "-g", "60", "-sc_threshold", "0",
+	FFmpeg(t, "-f", "lavfi", "-i", fmt.Sprintf("testsrc2=r=%d:s=%s,noise=alls=6:allf=t", fps, size), "-f", "lavfi", "-i", "sine=r=48000",
+		"-t", strconv.Itoa(120/fps), "-vf", gatewaytest.BarcodeFilter(0),
+		"-c:v", "libx264", "-preset", "superfast", "-profile:v", "baseline", "-pix_fmt", "yuv420p", "-g", strconv.Itoa(2*fps), "-sc_threshold", "0",
 		"-b:v", rate, "-maxrate", rate, "-bufsize", fmt.Sprint(kbps/2, "k"), "-c:a", "libopus", "-ac", "2", "-b:a", "64k", file)
 	return file
 }
@@ -126,7 +133,7 @@ func LadderPublish(t *testing.T, file string, room fixture.LadderRoom) {
 // LadderAwaitWidth waits until the page decodes video of a width.
 func LadderAwaitWidth(t *testing.T, page *gatewaytest.Page, width int) {
 	t.Helper()
-	r := page.Wait(fmt.Sprint("video of width ", width), JoinLimit, func(r gatewaytest.Report) bool { return r.In("video").FrameWidth == width })
+	r := page.Wait(fmt.Sprint("video of width ", width), UIHangGuard, func(r gatewaytest.Report) bool { return r.In("video").FrameWidth == width })
 	t.Logf("width %d after %v", width, Milliseconds(r.Now-r.Started))
 }
 

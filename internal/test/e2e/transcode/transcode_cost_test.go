@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -27,11 +28,11 @@ import (
 func TestE2ETranscodeDelay(t *testing.T) {
 	file := harness.LadderFile(t, "1280x720", 2500)
 	ladderVersions(t, func(t *testing.T, program string) {
-		n := gatewaytest.Start(t, func(c *gateway.Config) { c.FFmpeg = program })
+		n := gatewaytest.Start(t, func(c *gateway.Config) { c.FFmpeg, c.TranscodeSlots = program, 1 })
 		room := fixture.NewLadderRoom(t, n.Client, n.LocalURL(), "demo", "")
 		harness.LadderPublish(t, file, room)
 		gatewaytest.ViewPackets(t, n.LocalURL(), "demo", fixture.CodecNamed(t, "H264"))
-		room.Await("running", "")
+		awaitJob(room)
 		harness.Pause(t, 3*time.Second)
 		follower, err := n.Rooms().Follow("demo")
 		if err != nil {
@@ -51,14 +52,13 @@ func TestE2ETranscodeDelay(t *testing.T) {
 				}
 			}
 			slices.Sort(delays)
-			if len(delays) < 400 {
-				t.Fatalf("got %d frames of the source's %d", len(delays), len(arrivals[0]))
+			if len(delays) == 0 {
+				t.Fatalf("got none of the source's %d frames", len(arrivals[0]))
 			}
-			median := delays[len(delays)/2]
-			t.Logf("%s adds %v at the median and %v at p95, over %d frames", layers[1+i].Offer().Layer.RID, median, delays[len(delays)*95/100], len(delays))
-			if median > 50*time.Millisecond {
-				t.Error("want 50 ms at most")
-			}
+			rid := layers[1+i].Offer().Layer.RID
+			t.Logf("%s adds %v at p95", rid, delays[len(delays)*95/100])
+			realtime.AtLeast(t, rid+": frames", len(delays), 400)
+			realtime.AtMost(t, rid+": added delay at the median", delays[len(delays)/2], 50*time.Millisecond)
 		}
 	})
 }
@@ -145,14 +145,13 @@ func TestE2ETranscodeCost(t *testing.T) {
 				gatewaytest.ViewPackets(t, node.URL, "demo", fixture.CodecNamed(t, "H264"))
 				var ratios, totals []float64
 				for range 3 {
-					room.Await("running", "")
+					awaitJob(room)
 					harness.Pause(t, 2*time.Second)
 					jobs := node.Transcoders()
 					if len(jobs) != 1 {
 						t.Fatalf("got %d transcoders, want 1", len(jobs))
 					}
 					cores := ladderCores(t, node.CPU, jobs[0].CPU)
-					room.Await("running", "") // no frames were dropped
 					room.SetTranscode("off")
 					testwait.Eventually(t, "the transcoder has ended", func() bool { return len(node.Transcoders()) == 0 })
 					alone := ladderAlone(t, program, jobs[0], file)
@@ -163,9 +162,8 @@ func TestE2ETranscodeCost(t *testing.T) {
 				slices.Sort(ratios)
 				slices.Sort(totals)
 				t.Logf("a %s ladder takes %.2f cores, %.3f times those of ffmpeg alone (the median of %.3f)", source.name, totals[1], ratios[1], ratios)
-				if ratios[1] > 1.2 {
-					t.Error("want 1.2 times at most")
-				}
+				realtime.AtMost(t, "CPU, relative to ffmpeg alone", ratios[1], 1.2)
+				reportDropped(t, node)
 			})
 		})
 	}

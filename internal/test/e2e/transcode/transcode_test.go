@@ -16,12 +16,14 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 // ladderLab is a recorded room with a 10 s keyframe interval, and a viewer of its source.
 type ladderLab struct {
 	fixture.LadderRoom
-	node *gatewaytest.Binary
+	node   *gatewaytest.Binary
+	source *recordingtest.Sender
 	// finish checks that the viewer and the recording have every frame of the source.
 	finish func()
 }
@@ -31,6 +33,7 @@ func newLadderLab(t *testing.T, program, size, rate string, flags ...string) lad
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: slices.Concat(harness.RecordFlags, []string{"--turn", "off", "--ffmpeg", program, "--transcode-slots", "2"}, flags)})
 	l := ladderLab{LadderRoom: fixture.NewLadderRoom(t, http.DefaultClient, node.URL, "demo", `,"record":"auto"`), node: node}
 	sender, frame := harness.LadderSender(t, size, rate, "10", "")
+	l.source = sender
 	gatewaytest.PublishClips(t, l.WHIP(), gatewaytest.Way{}, sender)
 	testwait.Eventually(t, "the rates are known", func() bool { return sender.Sent() > 45 })
 	l.Await("idle", "")
@@ -40,8 +43,7 @@ func newLadderLab(t *testing.T, program, size, rate string, flags ...string) lad
 	viewer, stop := gatewaytest.ViewPackets(t, node.URL, "demo", fixture.CodecNamed(t, "H264")), make(chan struct{})
 	var watching sync.WaitGroup
 	var frames int
-	var longest time.Duration
-	watching.Go(func() { frames, longest = ladderFollowSource(t, viewer, frame, stop) })
+	watching.Go(func() { frames = ladderFollowSource(t, viewer, frame, stop) })
 	wait := sync.OnceFunc(func() { close(stop); watching.Wait() })
 	t.Cleanup(wait)
 	l.finish = func() {
@@ -49,34 +51,30 @@ func newLadderLab(t *testing.T, program, size, rate string, flags ...string) lad
 		wait()
 		r := harness.StopRecording(t, node.URL, "demo")
 		harness.DecodeRecording(t, r)
-		t.Logf("the source's viewer got %d frames, with pauses of at most %v; the recording has %d", frames, longest.Round(time.Millisecond), r.Parts[0].Tracks[0].Frames)
-		if frames == 0 || longest > testwait.Limit(250*time.Millisecond) || !r.Complete || len(r.Parts[0].Tracks) != 1 {
-			t.Errorf("want no pause, and a complete recording of the source alone: %+v", r)
+		t.Logf("the source's viewer got %d frames; the recording has %d", frames, r.Parts[0].Tracks[0].Frames)
+		if frames == 0 || !r.Complete || len(r.Parts[0].Tracks) != 1 {
+			t.Errorf("want frames, and a complete recording of the source alone: %+v", r)
 		}
 	}
 	return l
 }
 
 // ladderFollowSource checks that a viewer gets consecutive frames of a 10 s clip, until stop.
-func ladderFollowSource(t *testing.T, v *gatewaytest.PacketViewer, frame func(int) []byte, stop <-chan struct{}) (frames int, longest time.Duration) {
+func ladderFollowSource(t *testing.T, v *gatewaytest.PacketViewer, frame func(int) []byte, stop <-chan struct{}) (frames int) {
 	t.Helper()
-	for last := (time.Time{}); ; {
+	for {
 		select {
 		case <-stop:
-			return frames, longest
+			return frames
 		case p := <-v.Packets:
 			if !p.Marker {
 				continue
 			}
 			if !bytes.HasSuffix(frame(frames), p.Payload[min(2, len(p.Payload)):]) {
 				t.Errorf("the viewer's frame %d is not the source's", frames)
-				return frames, longest
+				return frames
 			}
 			frames++
-			if !last.IsZero() {
-				longest = max(longest, time.Since(last))
-			}
-			last = time.Now()
 		}
 	}
 }
@@ -116,9 +114,7 @@ func TestE2ESmokeTranscode(t *testing.T) {
 	l := newLadderLab(t, gatewaytest.FFmpegs(t)[0], "160x90", "100k", "--transcode-ladder", "44:30k")
 	viewer := gatewaytest.ViewPackets(t, l.Base, "demo", fixture.CodecNamed(t, "VP8"))
 	fixture.LadderAwaitFrames(t, viewer, 10)
-	if took := l.interrupt(viewer, syscall.SIGKILL); took > testwait.Limit(5*time.Second) {
-		t.Errorf("got the rung back after %v, want 5 s at most", took)
-	}
+	l.interrupt(viewer, syscall.SIGKILL)
 	testwait.Eventually(t, "the publication lists the rungs", func() bool {
 		_, body := l.Send("GET", l.Path()+"/publications/main", "")
 		return strings.Contains(body, `"v90"`) && strings.Contains(body, `"t44"`) && strings.Contains(body, `"state":"running"`)

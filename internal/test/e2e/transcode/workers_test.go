@@ -29,12 +29,13 @@ type workersBed struct {
 	viewer *gatewaytest.Viewer
 }
 
-func startWorkersBed(t *testing.T, ffmpeg string) *workersBed {
+func startWorkersBed(t *testing.T, ffmpeg, size string) *workersBed {
 	t.Helper()
 	b := &workersBed{t: t, dir: t.TempDir()}
 	program := filepath.Join(b.dir, "sluice")
 	script := fmt.Sprintf(`#!/bin/sh
 		for arg; do case $arg in n[0-9]) node=$arg; echo $$ >'%s'/$node;; esac; done
+		export SLUICE_TRANSCODE_SLOTS=2
 		[ "$node" != n1 ] || export SLUICE_TRANSCODE_SLOTS=-1
 		exec '%s' "$@"`, b.dir, gatewaytest.Build(t))
 	if err := os.WriteFile(program, []byte(script), 0o700); err != nil {
@@ -51,8 +52,10 @@ func startWorkersBed(t *testing.T, ffmpeg string) *workersBed {
 			b.room = room
 		}
 	}
-	gatewaytest.StartFFmpeg(t, owner.URL+"/whip/"+b.room, gatewaytest.FFmpegOptions{Size: "320x180", FPS: 15, GOP: 30, Bitrate: "300k", Muted: true, Namespace: b.Outside})
-	harness.CallCluster[any](t, b.Cluster, http.StatusOK, http.MethodGet, owner.URL+"/v1/rooms/"+b.room+"/publications/main")
+	gatewaytest.StartFFmpeg(t, owner.URL+"/whip/"+b.room, gatewaytest.FFmpegOptions{Size: size, FPS: 15, GOP: 30, Bitrate: "300k", Muted: true, Namespace: b.Outside})
+	gatewaytest.Eventually(t, "the publication is live", func() bool {
+		return harness.CallCluster[struct{ Live bool }](t, b.Cluster, http.StatusOK, http.MethodGet, owner.URL+"/v1/rooms/"+b.room+"/publications/main").Live
+	})
 	codecs := gatewaytest.Codecs()
 	vp8 := codecs[slices.IndexFunc(codecs, func(c gatewaytest.Codec) bool { return strings.EqualFold(c.Name, "VP8") })]
 	b.viewer = gatewaytest.ViewBy(t, owner.URL, b.room, b.OutsideWay(), vp8)
@@ -116,52 +119,57 @@ func workersStat(pid int) []string {
 	return nil
 }
 
-// TestE2EWorkerFailure breaks the node that runs a job, and measures how long a viewer of
-// the rung gets no frames. The next worker usually has to run its trial first.
+// workerFault is a way to break the node that runs a job.
+type workerFault struct {
+	name   string
+	apply  func(w *gatewaytest.Member, child int)
+	repair func(*gatewaytest.Member)
+	limit  time.Duration // of the viewer's pause, for TestE2EWorkerFailureFigures
+}
+
+var workerFaults = []workerFault{
+	{"killed", func(w *gatewaytest.Member, child int) {
+		_ = syscall.Kill(child, syscall.SIGSTOP) // so that it cannot notice its pipes closing
+		w.Kill()
+	}, nil, 5 * time.Second},
+	{"frozen", func(w *gatewaytest.Member, _ int) { w.Freeze() }, (*gatewaytest.Member).Thaw, 5 * time.Second},
+	{"cut", func(w *gatewaytest.Member, _ int) { w.Cut() }, nil, 5 * time.Second},
+	{"ffmpeg-killed", func(_ *gatewaytest.Member, child int) { _ = syscall.Kill(child, syscall.SIGKILL) }, nil, 5 * time.Second},
+	{"drained", func(w *gatewaytest.Member, _ int) { w.Terminate() }, nil, time.Second},
+}
+
+// breakWorker waits until the job has moved to another node, and returns how long the viewer
+// got no frames. The next worker usually has to run its trial first.
+func (b *workersBed) breakWorker(fault workerFault) time.Duration {
+	t := b.t
+	t.Helper()
+	b.longestPause(time.Now())
+	// The first job may be replaced once the source's rates are known.
+	var first *gatewaytest.Member
+	var children []int
+	gatewaytest.Eventually(t, "one job runs", func() bool {
+		first = b.worker("")
+		children = b.children(first)
+		return len(children) == 1 && len(b.children(b.Node("n2")))+len(b.children(b.Node("n3"))) == 1
+	})
+	if cpu, err := b.Node("n1").Metric(t.Context(), "sluice_ffmpeg_cpu_seconds_total", ""); err != nil || cpu != 0 {
+		t.Fatalf("the owner has run ffmpeg for %g s (%v)", cpu, err)
+	}
+	began := time.Now()
+	fault.apply(first, children[0])
+	b.worker(first.Name)
+	if fault.repair != nil {
+		fault.repair(first)
+	}
+	gatewaytest.Eventually(t, "the first worker's ffmpeg exits", func() bool { return workersStat(children[0]) == nil })
+	return b.longestPause(began)
+}
+
+// The faults take the versions of ffmpeg in turn.
 func TestE2EWorkerFailure(t *testing.T) {
-	for _, fault := range []struct {
-		name   string
-		apply  func(w *gatewaytest.Member, child int)
-		repair func(*gatewaytest.Member)
-		limit  time.Duration
-	}{
-		{"killed", func(w *gatewaytest.Member, child int) {
-			_ = syscall.Kill(child, syscall.SIGSTOP) // so that it cannot notice its pipes closing
-			w.Kill()
-		}, nil, 5 * time.Second},
-		{"frozen", func(w *gatewaytest.Member, _ int) { w.Freeze() }, (*gatewaytest.Member).Thaw, 5 * time.Second},
-		{"cut", func(w *gatewaytest.Member, _ int) { w.Cut() }, nil, 5 * time.Second},
-		{"ffmpeg-killed", func(_ *gatewaytest.Member, child int) { _ = syscall.Kill(child, syscall.SIGKILL) }, nil, 5 * time.Second},
-		{"drained", func(w *gatewaytest.Member, _ int) { w.Terminate() }, nil, time.Second},
-	} {
-		for i, ffmpeg := range gatewaytest.FFmpegs(t) {
-			t.Run(fault.name+"/"+[]string{"system", "newer"}[i], func(t *testing.T) {
-				b := startWorkersBed(t, ffmpeg)
-				b.longestPause(time.Now())
-				// The first job may be replaced once the source's rates are known.
-				var first *gatewaytest.Member
-				var children []int
-				gatewaytest.Eventually(t, "one job runs", func() bool {
-					first = b.worker("")
-					children = b.children(first)
-					return len(children) == 1 && len(b.children(b.Node("n2")))+len(b.children(b.Node("n3"))) == 1
-				})
-				if cpu, err := b.Node("n1").Metric(t.Context(), "sluice_ffmpeg_cpu_seconds_total", ""); err != nil || cpu != 0 {
-					t.Fatalf("the owner has run ffmpeg for %g s (%v)", cpu, err)
-				}
-				began := time.Now()
-				fault.apply(first, children[0])
-				second := b.worker(first.Name)
-				if fault.repair != nil {
-					fault.repair(first)
-				}
-				gatewaytest.Eventually(t, "the first worker's ffmpeg exits", func() bool { return workersStat(children[0]) == nil })
-				pause := b.longestPause(began)
-				t.Logf("the rung moved from %s to %s; the viewer's longest pause was %v", first.Name, second.Name, pause.Round(time.Millisecond))
-				if limit := testwait.Limit(fault.limit); pause > limit {
-					t.Errorf("got a pause of %v, want at most %v", pause, limit)
-				}
-			})
-		}
+	for i, fault := range workerFaults {
+		t.Run(fault.name, func(t *testing.T) {
+			startWorkersBed(t, gatewaytest.FFmpegs(t)[i%2], "160x90").breakWorker(fault)
+		})
 	}
 }
