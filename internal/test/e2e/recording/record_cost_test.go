@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -84,10 +85,16 @@ func TestE2ERecordMany(t *testing.T) {
 		harness.Request(t, 201, "POST", fmt.Sprint(n.URL, "/v1/rooms/room", i, "/recordings"), "")
 	}
 	with := percent()
+	var frames []int
+	var incomplete int
 	for i := range rooms {
-		if r := harness.StopRecording(t, n.URL, fmt.Sprint("room", i)); !r.Complete || r.Parts[0].Tracks[0].Frames < 300 {
-			t.Errorf("got %+v", r)
+		r := harness.StopRecording(t, n.URL, fmt.Sprint("room", i))
+		frames = append(frames, r.Parts[0].Tracks[0].Frames)
+		if !r.Complete {
+			incomplete++
 		}
 	}
-	t.Logf("%d rooms take %.1f %% of a core, and %.1f %% when they are recorded; all recordings are complete", rooms, without, with)
+	realtime.AtMost(t, "incomplete recordings", incomplete, 0)
+	realtime.AtLeast(t, "frames of the shortest recording", slices.Min(frames), 300)
+	t.Logf("%d rooms take %.1f %% of a core, and %.1f %% when they are recorded", rooms, without, with)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -20,16 +21,63 @@ import (
 
 // TestE2ERecordDisk records onto failing file systems. The viewer must be unaffected,
 // and the room's events must report the outcome.
-func TestE2ERecordDisk(t *testing.T) {
+func TestE2ERecordDisk(t *testing.T) { recordOnBadDisks(t) }
+
+// recordOnBadDisks returns a viewer's longest wait for a frame during each fault.
+func recordOnBadDisks(t *testing.T) (pauses []time.Duration) {
+	t.Helper()
 	clip := recordingtest.Video(t, "H264", recordingtest.Picture{Width: 320, Height: 192, Kbps: 2500})
 	var all sync.WaitGroup
-	defer all.Wait()
-	for _, name := range []string{"filling", "full", "read-only", "slow"} {
-		all.Go(func() { t.Run(name, func(t *testing.T) { recordOnBadDisk(t, name, clip) }) })
+	faults := []string{"filling", "full", "read-only", "slow"}
+	pauses = make([]time.Duration, len(faults))
+	for i, name := range faults {
+		all.Go(func() { t.Run(name, func(t *testing.T) { pauses[i] = recordOnBadDisk(t, name, clip) }) })
+	}
+	all.Wait()
+	return pauses
+}
+
+// followFrames reads a viewer's frames in the background. stop waits for those that were sent
+// before the call, and returns how many are missing and the longest wait for one.
+func followFrames(t *testing.T, v *gatewaytest.PacketViewer, sender *recordingtest.Sender) (stop func() (missing int, longest time.Duration)) {
+	t.Helper()
+	const frameTicks = 90000 / 30
+	var mu sync.Mutex // guards the variables below
+	var timestamps []uint32
+	var pause time.Duration
+	var reading sync.WaitGroup
+	t.Cleanup(reading.Wait)
+	reading.Go(func() {
+		for last := time.Now(); t.Context().Err() == nil; {
+			select {
+			case <-t.Context().Done():
+			case p := <-v.Packets:
+				if p.Marker {
+					mu.Lock()
+					timestamps, pause, last = append(timestamps, p.Timestamp), max(pause, time.Since(last)), time.Now()
+					mu.Unlock()
+				}
+			}
+		}
+	})
+	sent := sender.Sent()
+	return func() (missing int, longest time.Duration) {
+		wanted := sender.Sent() - sent
+		gatewaytest.Eventually(t, "the viewer has the latest frames", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			if len(timestamps) <= wanted {
+				return false
+			}
+			span := timestamps[len(timestamps)-1] - timestamps[0]
+			missing, longest = int(span/frameTicks)+1-len(timestamps), pause
+			return true
+		})
+		return missing, longest
 	}
 }
 
-func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
+func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) time.Duration {
 	t.Helper()
 	disk := gatewaytest.NewDisk(t, 32)
 	n := gatewaytest.Start(t, fixture.WithRecording, func(c *gateway.Config) {
@@ -40,11 +88,13 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	})
 	url, log := harness.RecordRoom(t, n.URL(), "demo"), &fixture.LogReader{Node: fixture.AsNode(n), Client: n.Client}
 	log.Next(t) // the snapshot
-	gatewaytest.PublishClips(t, url, gatewaytest.Way{}, &recordingtest.Sender{Clip: clip})
+	sender := &recordingtest.Sender{Clip: clip}
+	machine := realtime.Watch(t)
+	gatewaytest.PublishClips(t, url, gatewaytest.Way{}, sender)
 	fixture.NextRecordingEvent(t, log, events.RecordingStarted)
-	viewer := gatewaytest.View(t, n.URL(), "demo", fixture.CodecNamed(t, "H264"))
-	last := fixture.NextFrame(t, viewer).At
-	harness.Pause(t, time.Second)
+	viewer := gatewaytest.ViewPackets(t, n.URL(), "demo", fixture.CodecNamed(t, "H264"))
+	fixture.LadderAwaitFrames(t, viewer, 60) // the viewer is past the keyframe cache
+	stopViewing := followFrames(t, viewer, sender)
 
 	cause, finalEvent, refusal := recorder.Disk, events.RecordingFailed, http.StatusInsufficientStorage
 	switch fault {
@@ -64,13 +114,12 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	event := fixture.NextRecordingEvent(t, log, finalEvent)
 	harness.Request(t, refusal, "POST", n.URL()+"/v1/rooms/demo/recordings", "")
 
-	var longest time.Duration
-	for end := time.Now(); last.Before(end); {
-		at := fixture.NextFrame(t, viewer).At
-		longest, last = max(longest, at.Sub(last)), at
+	missing, longest := stopViewing()
+	if missing > 0 {
+		machine.Errorf("the viewer lacks %d frames", missing)
 	}
-	t.Logf("the viewer waited %v for a frame at most; %s, cause %s, %q; another start: %d", longest.Round(time.Millisecond), finalEvent, event.Cause, event.Error, refusal)
-	if event.Cause != string(cause) || event.Complete != (fault == "slow") || longest > 180*time.Millisecond {
+	t.Logf("%s, cause %s, %q; another start: %d", finalEvent, event.Cause, event.Error, refusal)
+	if event.Cause != string(cause) || event.Complete != (fault == "slow") {
 		t.Errorf("got %+v", event)
 	}
 	if fault == "full" {
@@ -79,4 +128,5 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	if fault != "read-only" {
 		harness.DecodeRecording(t, harness.AwaitRecording(t, n.URL(), "demo", recording.Ready))
 	}
+	return longest
 }

@@ -16,6 +16,7 @@ import (
 // downloads it with its manifest and deletes it. The admin page must show the
 // recording.
 func TestE2ERecordingsPage(t *testing.T) {
+	t.Parallel()
 	keys := harness.WriteFileIn(t, t.TempDir(), "keys.txt", []byte("publish-key demo publish\nrecord-key demo record\nadmin-key * admin\n"))
 	program := gatewaytest.Build(t)
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Command: []string{program}, Flags: []string{"--auth-token-file", keys, "--record-min-free", "1MiB"}})
