@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -21,7 +22,7 @@ func ownCPU(t *testing.T) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// TestE2EMixCost prints the CPU of a 720p mix of 720p sources, and checks that it keeps up.
+// TestE2EMixCost prints the CPU of a 720p mix of 720p sources, and whether it keeps up.
 func TestE2EMixCost(t *testing.T) {
 	video, tone := videoClip(t, "H264", "testsrc2=s=1280x720"), toneClip(t, "opus", 440)
 	for _, c := range []struct {
@@ -30,6 +31,7 @@ func TestE2EMixCost(t *testing.T) {
 	}{{cluster.MixPictureInPicture, 2}, {cluster.MixGrid, 4}} {
 		t.Run(c.layout, func(t *testing.T) {
 			s := newStudio(t, recordingtest.Program(t), cluster.Mix{Name: "mix", Layout: c.layout, Height: 720}, 0)
+			s.stallTimeout = stallTimeout
 			want := "running"
 			for n := range c.sources {
 				s.publish(fmt.Sprint(n), send(video), send(tone))
@@ -40,11 +42,9 @@ func TestE2EMixCost(t *testing.T) {
 			own, children, skipped := ownCPU(t), s.tool.CPU(), s.skipped.Load()
 			time.Sleep(window)
 			own, children, skipped = ownCPU(t)-own, s.tool.CPU()-children, s.skipped.Load()-skipped
-			t.Logf("%d sources: ffmpeg %.2f cores, this process %.2f cores, %d frames skipped",
-				c.sources, children.Seconds()/window.Seconds(), own.Seconds()/window.Seconds(), skipped)
-			if skipped > frameRate/2 || s.failures.Load() > 0 {
-				t.Errorf("got %d skipped frames and %d failures, want at most %d and none", skipped, s.failures.Load(), frameRate/2)
-			}
+			t.Logf("%d sources: ffmpeg %.2f cores, this process %.2f cores", c.sources, children.Seconds()/window.Seconds(), own.Seconds()/window.Seconds())
+			realtime.AtMost(t, "skipped frames", int(skipped), frameRate/2)
+			realtime.AtMost(t, "processes that failed or stalled", int(s.failures.Load()), 0)
 		})
 	}
 }

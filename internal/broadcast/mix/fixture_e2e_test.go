@@ -91,7 +91,7 @@ func newStudio(t *testing.T, path string, settings cluster.Mix, maxPixels int) *
 			return func() { s.reserved.Add(-1) }, nil
 		},
 	})
-	s.stallTimeout = testwait.Limit(stallTimeout) // a busy machine can starve ffmpeg for seconds
+	s.stallTimeout = testwait.HangGuard // a busy machine can starve ffmpeg for seconds
 	s.set(settings)
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(t.Context()) })

@@ -109,9 +109,7 @@ func TestE2EMixOutlivesItsProcesses(t *testing.T) {
 			changed.Store(true)
 			v.gets("decoders stopped", "RRRRRRRR RRRRRRRR RRRRRRRR RRRRRRRR []")
 			s.pids.signal("mix encoder", syscall.SIGKILL)
-			if s.stallTimeout > stallTimeout { // too long to wait for
-				s.pids.signal("mix decoder", syscall.SIGKILL)
-			}
+			s.pids.signal("mix decoder", syscall.SIGKILL) // as the watchdog would, after a time that is too long to wait for
 			v.gets("all restarted", "BBBBBBBB BBBBBBBB BBBBBBBB BBBBBBBB [440]")
 			if got := s.failures.Load(); got < 4 {
 				t.Errorf("got %d failures, want one for each of 4 processes", got)

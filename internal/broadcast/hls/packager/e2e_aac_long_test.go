@@ -77,7 +77,7 @@ func TestE2EAAC(t *testing.T) {
 				}
 				offsets := recordingtest.Offsets(t, index)
 				t.Log("from flash to beep:", offsets)
-				if median := offsets[len(offsets)/2]; median.Abs() > testwait.Limit(45*time.Millisecond) {
+				if median := offsets[len(offsets)/2]; median.Abs() > 45*time.Millisecond {
 					t.Errorf("the audio is %v late", median)
 				}
 			})
