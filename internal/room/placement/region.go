@@ -115,8 +115,11 @@ func (p *Placer) Nearest() []cluster.Member {
 // or, if this node is too busy for a viewer, the nearest one that is not. owner is "" for a
 // room that the offer would open.
 func (p *Placer) steer(o Offer, owner string) string {
-	if o.Hops > 0 || owner != "" && (!o.Viewer || p.relayMode == "never") {
+	if owner != "" && (!o.Viewer || p.relayMode == "never") {
 		return ""
+	}
+	if o.Hops > 0 {
+		return p.steerPassedOn(o, owner)
 	}
 	for _, region := range o.Regions {
 		if region == "" {
@@ -138,6 +141,16 @@ func (p *Placer) steer(o Offer, owner string) string {
 		return p.choose(p.withSpareCapacity(p.candidatesIn(p.node.Region)), owner)
 	}
 	return ""
+}
+
+// steerPassedOn is steer for an offer that another node has sent here. That node may not know
+// yet that this one is draining. The viewer then stays in this region instead of going to a
+// distant owner.
+func (p *Placer) steerPassedOn(o Offer, owner string) string {
+	if o.Hops >= overflowHops || p.acceptsRooms() || !p.isRemote(owner) {
+		return ""
+	}
+	return p.choose(p.candidatesIn(p.node.Region), owner)
 }
 
 // withSpareCapacity returns the candidates that are not nearly full.
