@@ -208,6 +208,9 @@ func (c *Claim) activate(now time.Time) {
 		c.room.evict(other, EndReplaced)
 	}
 	c.applyMute()
+	if now.Sub(c.lastMediaTime()) < takeoverSilence { // else viewers would wait for its next frame
+		c.setLive(now)
+	}
 }
 
 // Close releases the publication. Viewers stay subscribed and wait for the next
@@ -254,11 +257,17 @@ func (c *Claim) goLive(now time.Time) {
 	if !c.is(claimStarted) {
 		return
 	}
+	c.setLive(now)
+	r.refresh(now)
+}
+
+// setLive marks a started claim as live. The caller must hold the room's lock and refresh
+// the room afterwards.
+func (c *Claim) setLive(now time.Time) {
 	c.state.Store(int32(claimLive))
 	c.since, c.handover = now, time.Time{}
-	r.emit(c.event(PublicationStarted))
+	c.room.emit(c.event(PublicationStarted))
 	c.log.Info("publication started")
-	r.refresh(now)
 }
 
 // AddTrack starts forwarding an RTP stream. It may be called before Start, in which

@@ -33,6 +33,9 @@ const (
 func (s *Subscription) planSwitch(p *publication, to *Track, now time.Time) (mode switchMode, stay bool) {
 	if !s.isReceivingOther(p, now) || !s.expectsVideo(p, to, now) {
 		s.switching = programSwitch{}
+		if s.isTakenOverAtKeyframe(to, now) {
+			return switchAtKeyframe, false
+		}
 		return switchAsJoin, false
 	}
 	if s.switching.to != p {
@@ -50,6 +53,16 @@ func (s *Subscription) planSwitch(p *publication, to *Track, now time.Time) (mod
 	}
 	s.switching = programSwitch{}
 	return switchFromCache, false
+}
+
+// isTakenOverAtKeyframe reports whether to belongs to the successor of the publisher that the
+// viewer receives, and has just had a keyframe. Pacing that keyframe would freeze the video.
+func (s *Subscription) isTakenOverAtKeyframe(to *Track, now time.Time) bool {
+	v := &s.sinks[video]
+	if to == nil || !v.bound || v.track.claim == to.claim {
+		return false
+	}
+	return v.track.claim.publication == to.claim.publication && !to.muted.Load() && to.hasFreshKeyframe(now)
 }
 
 // isReceivingOther reports whether the viewer is receiving active video from a

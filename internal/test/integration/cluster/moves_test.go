@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -63,8 +64,30 @@ func TestViewersMissNothingOnAMove(t *testing.T) {
 			follow()
 		}
 		t.Logf("%d moves, %d frames, longest pause %v", moves, last, longest)
-		if longest > 500*time.Millisecond {
+		if longest > moveFreeze {
 			t.Errorf("a pause of %v", longest)
 		}
+	})
+}
+
+// A room of 2.5 Mbit/s moves, and its publisher follows. The viewers stay on the former owner,
+// the new owner and an edge.
+func TestViewersMissNothingWhenThePublisherMoves(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c, small := startBalancedCluster(t, 3, fixture.WithRelayAlways), fixture.CodecNamed(t, "VP8")
+		large := small
+		large.Frame = func(n int, key bool) []byte { return bytes.Repeat(small.Frame(n, key), 6) }
+		publisher := c.publish(0, "room", large)
+		fixture.AwaitRegionRoom(t, c.nodes)
+		var viewers []*viewer
+		for _, n := range c.nodes {
+			viewers = append(viewers, playPlainly(t, n.LocalURL()+"/whep/room", large))
+		}
+		awaitPlaying(t, viewers...)
+		c.nodes[0].Drain(time.Minute)
+		publisher.Wait(t, string(whep.Moved), fixture.WaitTimeout)
+		time.Sleep(time.Second)
+		wantAllFrames(t, moveFreeze, viewers...)
 	})
 }
