@@ -5,15 +5,17 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
 const (
-	filmCell  = 16 // pixels; sixteen cells fit into a small frame
-	filmCycle = 1 << gatewaytest.BarcodeBits
+	filmCell  = 16   // pixels; sixteen cells fit into a small frame
+	filmCycle = 1024 // frames; it divides the cycle of a barcode
 )
 
 // numberedFilm returns a small video with a number in each frame. It is exactly one
@@ -24,7 +26,7 @@ func numberedFilm(t *testing.T) []byte {
 	harness.FFmpeg(t, "-f", "lavfi", "-i", "testsrc=size=320x180:rate=30",
 		"-vf", gatewaytest.SmallBarcodeFilter(0, filmCell), "-c:v", "libx264", "-profile:v", "baseline", "-preset", "ultrafast",
 		"-pix_fmt", "yuv420p", "-bf", "0", "-g", "32", "-keyint_min", "32", "-sc_threshold", "0", "-b:v", "200k",
-		"-x264-params", "aud=0:repeat-headers=1", "-frames:v", "4096", "-f", "h264", file)
+		"-x264-params", "aud=0:repeat-headers=1", "-frames:v", strconv.Itoa(filmCycle), "-f", "h264", file)
 	film, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -44,4 +46,26 @@ func decodedFrames(p *gatewaytest.Page, s *gatewaytest.Studio) *gatewaytest.Reel
 		}
 	}
 	return &r
+}
+
+// awaitDecoded waits until a page has decoded a frame that is sent after now, and sums up the
+// frames that it has decoded between from and to.
+func awaitDecoded(t *testing.T, p *gatewaytest.Page, s *gatewaytest.Studio, from, to time.Time) harness.PlaybackSummary {
+	t.Helper()
+	var decoded *gatewaytest.Reel
+	newest := s.Sent.Last()
+	gatewaytest.Eventually(t, "the page decodes new frames", func() bool {
+		harness.Pause(t, 200*time.Millisecond) // reading the frames is expensive
+		decoded = decodedFrames(p, s)
+		return decoded.Last() > newest
+	})
+	return harness.SummarizePlayback(t, from, to, harness.Audience{Studio: s, Seen: []*gatewaytest.Reel{decoded}})
+}
+
+// openFilm opens the player of the room "film", and waits until it has caught up.
+func openFilm(b *gatewaytest.Browser, c *gatewaytest.Cluster) *gatewaytest.Page {
+	p := b.Open(c.Balancer.URL+"/play/film", gatewaytest.PageOptions{Decoded: true, Cell: filmCell})
+	p.Resize(480, 400) // pages are drawn in software
+	p.WaitFrames(60, harness.JoinLimit)
+	return p
 }

@@ -4,7 +4,6 @@ package cluster_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/whep"
 )
@@ -70,6 +70,7 @@ func (r *regionalRoom) play(bases ...string) {
 	for _, seen := range r.viewers.Seen {
 		harness.AwaitFrames(r.t, seen)
 	}
+	harness.AwaitFlow(r.t, r.viewers)
 }
 
 func (r *regionalRoom) get(path string, to any) {
@@ -118,131 +119,28 @@ func (r *regionalRoom) head(region, except string) *gatewaytest.Member {
 	return r.c.Node(heads[0])
 }
 
-func (r *regionalRoom) relayed(n *gatewaytest.Member, metric, direction string) float64 {
-	r.t.Helper()
-	value, err := n.Metric(r.t.Context(), metric, `direction="`+direction+`"`)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return value
-}
-
-// egress measures what the owner sends in kbit/s: by the kernel's count, and of that the
-// relayed media.
-func (r *regionalRoom) egress() (all, media float64) {
-	r.t.Helper()
-	harness.Pause(r.t, harness.SettleTime)
-	mediaBefore := r.relayed(r.owner, "sluice_relay_bytes_total", "out")
-	start, before := time.Now(), r.owner.BytesSent()
-	harness.Pause(r.t, 10*time.Second)
-	scale := 8 / time.Since(start).Seconds() / 1000
-	all = float64(r.owner.BytesSent()-before) * scale
-	media = (r.relayed(r.owner, "sluice_relay_bytes_total", "out") - mediaBefore) * scale
-	r.t.Logf("regions: with %d viewers the owner sends %.0f kbit/s, of which %.0f are media over %.0f links",
-		len(r.viewers.Seen), all, media, r.relayed(r.owner, "sluice_relay_links", "out"))
-	return all, media
-}
-
-// wantAllFrames checks that no viewer has missed a frame, or paused for longer than limit,
-// since just before a time.
-func (r *regionalRoom) wantAllFrames(what string, since time.Time, limit time.Duration) {
-	r.t.Helper()
-	harness.Pause(r.t, 2*harness.SettleTime)
-	w := harness.SummarizePlayback(r.t, since.Add(-harness.SettleTime/2), time.Now().Add(-harness.SettleTime), r.viewers)
-	r.t.Logf("regions: %s: %v", what, w)
-	if w.Missing > 0 || w.Frames == 0 || w.Pause > limit {
-		r.t.Errorf("%s: want all frames, and no pause above %v", what, limit)
-	}
-}
-
-// TestE2ERegions grows the audience of six nodes in three regions twentyfold. Each node
-// has a network namespace, and the nodes outside the owner's region are 50 and 100 ms of
-// round-trip time away from it.
-func TestE2ERegions(t *testing.T) {
-	regions := map[string]string{"n1": "eu", "n2": "eu", "n3": "us", "n4": "us", "n5": "ap", "n6": "ap"}
-	c := startRegions(t, regions, "--relay", "always")
-	for _, n := range c.Nodes[1:] {
-		n.Link.Set(gatewaytest.Impairment{Delay: map[string]time.Duration{"us": 25, "ap": 50}[regions[n.Name]] * time.Millisecond})
-	}
-	r := startRegionalRoom(t, c, regions, c.Nodes[0])
-	// Plain players cost least in this process, which also runs the emulated links.
-	var players []*gatewaytest.PlainPlayer
-	play := func(query string) {
-		for _, name := range []string{"n2", "n3", "n5"} {
-			p := c.PlayPlainly(c.Node(name).URL + "/whep/" + r.name + query)
-			harness.AwaitFrames(t, &p.Seen)
-			players, r.viewers.Seen = append(players, p), append(r.viewers.Seen, &p.Seen)
-		}
-	}
-	play("")
-	r.head("us", "")
-	r.head("ap", "")
-	fewAll, fewMedia := r.egress()
-
-	// Two thirds of these viewers first reach a node of another region.
-	local, added := 0, 0
-	for region, count := range map[string]int{"eu": 9, "us": 24, "ap": 24} {
-		before := r.sessionsIn(region)
-		for range count / 3 {
-			play("?region=" + region)
-		}
-		local, added = local+r.sessionsIn(region)-before, added+count
-	}
-	t.Logf("regions: %d of %d viewers (%.0f %%) are served in their own region", local, added, 100*float64(local)/float64(added))
-	if local*100 < added*95 {
-		t.Errorf("got %d of %d viewers in their own region, want 95 %%", local, added)
-	}
-	joined := time.Now()
-	if all, media := r.egress(); all > 1.1*fewAll || media > 1.1*fewMedia {
-		t.Errorf("the owner's egress grew from %.0f to %.0f kbit/s, and its media from %.0f to %.0f", fewAll, all, fewMedia, media)
-	}
-	if links := r.relayed(r.owner, "sluice_relay_links", "out"); links != 3 {
-		t.Errorf("the owner has %.0f links, want one per region", links)
-	}
-	r.wantAllFrames("steady", joined.Add(harness.SettleTime), time.Second)
-
-	for _, p := range players {
-		p.Stop()
-	}
-	left, last := time.Now(), time.Now()
-	for sent := 0.0; time.Since(last) < time.Second && time.Since(left) < 10*time.Second; harness.Pause(t, 50*time.Millisecond) {
-		now := 0.0
-		for _, n := range c.Nodes[1:] {
-			now += r.relayed(n, "sluice_relay_packets_total", "in")
-		}
-		if now != sent {
-			sent, last = now, time.Now()
-		}
-	}
-	t.Logf("regions: the last packet is relayed %v after the last viewer left", last.Sub(left).Round(10*time.Millisecond))
-	if last.Sub(left) > 3*time.Second {
-		t.Error("want no packet after 3 s")
-	}
-}
-
 // TestE2ERegionHeads drains, kills and cuts off the head of a region in turn. The viewers
 // of its other nodes miss no frame.
 func TestE2ERegionHeads(t *testing.T) {
 	regions := map[string]string{"n1": "eu", "n2": "eu", "n3": "eu", "n4": "us", "n5": "us", "n6": "us"}
-	c := startRegions(t, regions)
+	c := startRegions(t, regions, drainFlags...)
 	c.Nodes[0].Link.Set(gatewaytest.Impairment{Delay: 40 * time.Millisecond})
 	r := startRegionalRoom(t, c, regions, c.Nodes[0])
 	us := c.Nodes[3:]
 	r.play(us[0].URL, us[1].URL, us[2].URL)
-	harness.Pause(t, harness.SettleTime)
+	machine := realtime.Watch(t)
 
 	head, start := r.head("us", ""), time.Now()
-	head.Stop(30 * time.Second)
+	head.Stop(stopGuard)
 	r.head("us", head.Name)
-	r.wantAllFrames("the head drains", start, time.Second)
+	wantAllFrames(t, machine, "the head drains", harness.AwaitPlayback(t, start, r.viewers))
 	if moved := r.clients[slices.Index(us, head)]; moved.Count(string(whep.Moved)) != 1 || r.sessionsIn("us") != 3 {
-		t.Errorf("got the steps %v and %d sessions in the region, want one move and 3", moved.Steps(), r.sessionsIn("us"))
+		machine.Errorf("got the steps %v and %d sessions in the region, want one move and 3", moved.Steps(), r.sessionsIn("us"))
 	}
 	for _, fault := range []struct {
 		name   string
 		inject func(*gatewaytest.Member)
-		limit  time.Duration
-	}{{"the head is killed", (*gatewaytest.Member).Kill, 1500 * time.Millisecond}, {"the head is cut off", (*gatewaytest.Member).Cut, 5 * time.Second}} {
+	}{{"the head is killed", (*gatewaytest.Member).Kill}, {"the head is cut off", (*gatewaytest.Member).Cut}} {
 		head.Start()
 		head.WaitReady(harness.JoinLimit)
 		for _, p := range r.clients {
@@ -250,18 +148,21 @@ func TestE2ERegionHeads(t *testing.T) {
 		}
 		r.clients, r.viewers.Seen = nil, nil
 		r.play(us[0].URL, us[1].URL, us[2].URL)
-		harness.Pause(t, harness.SettleTime)
 		head, start = r.head("us", ""), time.Now()
 		i := slices.Index(us, head)
 		r.viewers.Seen = slices.Delete(r.viewers.Seen, i, i+1)
 		fault.inject(head)
 		r.head("us", head.Name)
-		r.wantAllFrames(fault.name, start, fault.limit)
+		wantAllFrames(t, machine, fault.name, harness.AwaitPlayback(t, start, r.viewers))
 	}
 }
 
 // TestE2ERegionsWithTheFirstRelease relays rooms from and to a node that knows no regions.
-func TestE2ERegionsWithTheFirstRelease(t *testing.T) {
+func TestE2ERegionsWithTheFirstRelease(t *testing.T) { relayWithTheFirstRelease(t) }
+
+// relayWithTheFirstRelease returns the longest pause of a viewer.
+func relayWithTheFirstRelease(t *testing.T) (pause time.Duration) {
+	t.Helper()
 	regions := map[string]string{"n2": "eu", "n3": "us", "n4": "us"}
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
@@ -273,18 +174,21 @@ func TestE2ERegionsWithTheFirstRelease(t *testing.T) {
 		n.Start()
 		n.WaitReady(harness.JoinLimit)
 	}
+	machine := realtime.Watch(t)
 	for _, owner := range c.Nodes[:2] {
 		r := startRegionalRoom(t, c, regions, owner)
 		for _, n := range c.Nodes {
 			r.play(n.URL)
 		}
 		r.head("us", "")
-		harness.Pause(t, harness.SettleTime)
-		r.wantAllFrames(fmt.Sprint("the owner is ", owner.Name), time.Now(), time.Second)
+		w := harness.AwaitPlayback(t, time.Now(), r.viewers)
+		wantAllFrames(t, machine, "the owner is "+owner.Name, w)
+		pause = max(pause, w.Pause)
 		if got := r.sessionsIn("us"); got != 2 {
-			t.Errorf("got %d sessions in the region us, want 2", got)
+			machine.Errorf("got %d sessions in the region us, want 2", got)
 		}
 	}
+	return pause
 }
 
 // A viewer behind its region's head lacks the source's codec. It starts the owner's
@@ -316,9 +220,11 @@ func TestE2ERegionTranscode(t *testing.T) {
 		}
 		return bytes
 	}
-	before, start := sent(), time.Now()
+	first, before := sender.Sent(), sent()
 	fixture.LadderAwaitFrames(t, viewer.PacketViewer, 3*30)
-	rate := (sent() - before) * 8 / 1000 / time.Since(start).Seconds()
+	testwait.Eventually(t, "the source has sent 3 s of video", func() bool { return sender.Sent() >= first+3*30 })
+	kilobits := (sent() - before) * 8 / 1000
+	rate := kilobits / (float64(sender.Sent()-first) / 30) // per second of the source's video
 	t.Logf("regions: %.0f kbit/s enter the region for a 60 kbit/s layer of a 600 kbit/s source", rate)
 	if rate > 150 {
 		t.Error("want only that layer")

@@ -90,7 +90,7 @@ func (w *roomWriters) writeUntilKilled(n *gatewaytest.Binary, round, enough int)
 			got = enough
 		}
 	}
-	_ = n.Process.Stop(syscall.SIGKILL, 10*time.Second) // the exit status reports the signal
+	_ = n.Process.Stop(syscall.SIGKILL, harness.JoinLimit) // the exit status reports the signal
 	wg.Wait()
 }
 

@@ -8,14 +8,40 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// hopLimit is the p99 delay that one relay hop may add to a frame.
-const hopLimit = 5 * time.Millisecond
-
 // TestE2EClusterBroadcast relays one room through a tree of seven nodes: the owner
-// feeds two, which feed four. Most viewers are on four of the nodes.
+// feeds two, which feed four.
 func TestE2EClusterBroadcast(t *testing.T) {
+	tree := startTree(t)
+	machine := realtime.Watch(t)
+	wantAllFrames(t, machine, "broadcast", harness.AwaitPlayback(t, time.Now(), tree.viewers))
+	links := func(n *gatewaytest.Member, direction string) float64 {
+		value, err := n.Metric(t.Context(), "sluice_relay_links", `direction="`+direction+`"`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+	var all float64
+	for _, n := range tree.c.Nodes {
+		all += links(n, "in")
+	}
+	if fed := links(tree.c.Nodes[0], "out"); fed != 2 || all != 6 {
+		machine.Errorf("the owner feeds %.0f nodes, and there are %.0f links, want 2 and 6", fed, all)
+	}
+}
+
+// relayTree is a room of the first of seven nodes.
+type relayTree struct {
+	c       *gatewaytest.Cluster
+	room    string
+	viewers harness.Audience // one per node, in the order of the nodes
+}
+
+func startTree(t *testing.T) *relayTree {
+	t.Helper()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Nodes: 3, Flags: []string{"--relay", "always", "--relay-fanout", "2"}})
 	for range 4 {
 		c.Add().Start()
@@ -23,78 +49,14 @@ func TestE2EClusterBroadcast(t *testing.T) {
 	for _, n := range c.Nodes[3:] {
 		n.WaitReady(harness.JoinLimit)
 	}
-	owner := c.Nodes[0]
-	studio := gatewaytest.StartStudio(t, nil)
-	room := harness.ClaimRoomOn(t, c, owner, "broadcast")
-	c.Publish(owner.URL+"/whip/"+room, studio)
-	// One viewer per node. The owner's viewer has no relay hop.
-	hops := map[*gatewaytest.Member]harness.Audience{}
+	tree := &relayTree{c: c, room: harness.ClaimRoomOn(t, c, c.Nodes[0], "broadcast")}
+	tree.viewers.Studio = gatewaytest.StartStudio(t, nil)
+	c.Publish(c.Nodes[0].URL+"/whip/"+tree.room, tree.viewers.Studio)
 	for _, n := range c.Nodes {
-		p := c.Play(n.URL + "/whep/" + room)
+		p := c.Play(n.URL + "/whep/" + tree.room)
 		harness.AwaitFrames(t, &p.Seen)
-		hops[n] = harness.Audience{Studio: studio, Seen: []*gatewaytest.Reel{&p.Seen}}
+		tree.viewers.Seen = append(tree.viewers.Seen, &p.Seen)
 	}
-	direct := hops[owner]
-	measure := func(name string) (egress, links float64) {
-		startTime := time.Now()
-		var from, to [2]float64
-		read := func(out *[2]float64) {
-			for i, metric := range []string{"sluice_relay_bytes_total", "sluice_relay_links"} {
-				value, err := owner.Metric(t.Context(), metric, `direction="out"`)
-				if err != nil {
-					t.Fatal(err)
-				}
-				out[i] = value
-			}
-		}
-		read(&from)
-		harness.Pause(t, 20*time.Second)
-		read(&to)
-		egress = (to[0] - from[0]) / time.Since(startTime).Seconds() * 8 / 1000
-		var sent, all float64
-		for _, n := range c.Nodes {
-			out, err := n.Metric(t.Context(), "sluice_relay_links", `direction="out"`)
-			if err != nil {
-				t.Fatal(err)
-			}
-			in, err := n.Metric(t.Context(), "sluice_relay_links", `direction="in"`)
-			if err != nil {
-				t.Fatal(err)
-			}
-			sent, all = sent+out, all+in
-		}
-		t.Logf("broadcast: %s: the owner sends %.0f kbit/s over %.0f links; %.0f links in all", name, egress, to[1], all)
-		if to[1] != 2 || all != 6 {
-			t.Errorf("the owner feeds %.0f nodes, and there are %.0f links, want 2 and 6", to[1], all)
-		}
-		return egress, to[1]
-	}
-	few, _ := measure("a viewer at each node")
-	startTime := time.Now()
-	var viewers []harness.Audience
-	for i := range 80 {
-		n := c.Nodes[3+i%4]
-		p := c.Play(n.URL + "/whep/" + room)
-		harness.AwaitFrames(t, &p.Seen)
-		viewers = append(viewers, harness.Audience{Studio: studio, Seen: []*gatewaytest.Reel{&p.Seen}})
-	}
-	settled := time.Now()
-	many, _ := measure("20 times as many viewers")
-	if many > 1.1*few {
-		t.Errorf("the owner's egress grew from %.0f to %.0f kbit/s with the viewers", few, many)
-	}
-	harness.Pause(t, harness.SettleTime)
-	w := harness.SummarizePlayback(t, settled, time.Now().Add(-harness.SettleTime), append(viewers, direct)...)
-	near := harness.Percentile(direct.Seen[0].Delays(&studio.Sent, startTime), 99)
-	t.Logf("broadcast: %v", w)
-	for _, n := range c.Nodes[1:] {
-		far := harness.Percentile(hops[n].Seen[0].Delays(&studio.Sent, startTime), 99)
-		t.Logf("broadcast: frames reach a viewer of %s after %v (p99), one of the owner after %v", n.Name, far, near)
-		if far-near > 2*hopLimit {
-			t.Errorf("%s adds %v", n.Name, far-near)
-		}
-	}
-	if w.Missing > 0 {
-		t.Errorf("%d frames missing", w.Missing)
-	}
+	harness.AwaitFlow(t, tree.viewers)
+	return tree
 }

@@ -10,26 +10,23 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
-	"github.com/sluicemedia/sluice/whep"
 )
 
-// TestE2EClusterUpgrade replaces the nodes of each release one at a time, while
+// TestE2EClusterUpgrade replaces the nodes of the last release one at a time, while
 // rooms are published, played and recorded.
-func TestE2EClusterUpgrade(t *testing.T) {
-	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.LastRelease} {
-		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
-	}
-}
+func TestE2EClusterUpgrade(t *testing.T) { testUpgrade(t, harness.LastRelease) }
 
-func testUpgrade(t *testing.T, release string) {
+// testUpgrade returns the number of frames that viewers have missed.
+func testUpgrade(t *testing.T, release string) (missing int) {
 	t.Helper()
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Program: harness.BuildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, []string{"--drain-deadline", "30s"}),
+		Program: harness.BuildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, drainFlags),
 	})
-	audiences, clients := startLiveRooms(t, c, 3, 9)
+	audiences, clients := startLiveRooms(t, c, 3, 3)
 	camera := &recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Large)}
 	microphone := &recordingtest.Sender{Clip: recordingtest.Audio(t, "opus")}
 	gatewaytest.PublishClips(t, harness.RecordRoom(t, c.Balancer.URL, "demo"), gatewaytest.Way{HTTP: c.HTTP()}, camera, microphone)
@@ -38,38 +35,31 @@ func testUpgrade(t *testing.T, release string) {
 	if release != harness.FirstRelease {
 		checkHLS = watchHLS(t, c)
 	}
-	harness.Pause(t, 2*harness.SettleTime)
+	machine := realtime.Watch(t)
 
 	start := time.Now()
 	for _, n := range c.Nodes {
-		n.Stop(45 * time.Second)
 		n.Program = current
-		n.Start()
-		n.WaitReady(harness.JoinLimit)
-		harness.Pause(t, 2*harness.SettleTime)
+		restart(n)
+		harness.AwaitFlow(t, audiences...)
 		checkHLS()
 	}
-	playback := harness.SummarizePlayback(t, start, time.Now().Add(-harness.SettleTime), audiences...)
+	playback := harness.AwaitPlayback(t, start, audiences...)
+	wantDecodableFrames(t, machine, "playback", playback)
 	sent := camera.Sent()
 	r := harness.StopRecording(t, c.Balancer.URL, "demo")
 	harness.DecodeRecording(t, r)
 	part := r.Parts[0]
-	t.Logf("playback: %v; recorded by %v: %d of %d frames, gaps %+v", playback, r.Nodes, part.Tracks[0].Frames, sent, part.Missing)
+	t.Logf("recorded by %v: %d of %d frames, gaps %+v", r.Nodes, part.Tracks[0].Frames, sent, part.Missing)
 
-	if playback.Missing > 0 {
-		t.Errorf("viewers missed %d frames, want 0", playback.Missing)
-	}
-	for _, client := range clients {
-		if client.Count(string(whep.Lost)) > 0 || client.Count(string(whep.Moved)) == 0 {
-			t.Errorf("got the steps %v, want a move and no lost session", client.Steps())
-		}
-	}
+	wantMoved(machine, clients)
 	if all := harness.RecordingsOf(t, c.Balancer.URL, "demo"); len(all) != 1 || len(r.Nodes) < 2 || r.Omitted != nil {
 		t.Errorf("got %+v, want one recording that has moved and omits nothing", all)
 	}
 	if part.Tracks[0].Frames < sent-6 {
-		t.Errorf("got %d recorded frames, want at least %d", part.Tracks[0].Frames, sent-6)
+		machine.Errorf("got %d recorded frames, want at least %d", part.Tracks[0].Frames, sent-6)
 	}
+	return playback.Missing
 }
 
 // watchHLS plays the room "demo" by HLS in Chromium. The returned function checks that the

@@ -50,18 +50,21 @@ func (b Broadcast) Stop() {
 // name.
 func ClaimRoomOn(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name string) string {
 	t.Helper()
-	for i := range 50 {
-		room := fmt.Sprintf("%s-%d", name, i)
+	var room string
+	claims := 0
+	gatewaytest.Eventually(t, n.Name+" gets a room", func() bool {
+		room = fmt.Sprintf("%s-%d", name, claims)
+		claims++
 		status, owner, err := c.Claim(t.Context(), n.URL, room)
-		if err != nil || status != http.StatusCreated {
+		switch {
+		case status == http.StatusServiceUnavailable: // the node is busy, or there is an election
+			return false
+		case err != nil || status != http.StatusCreated:
 			t.Fatalf("claim at %s: %d, %v", n.Name, status, err)
 		}
-		if owner == n.Name {
-			return room
-		}
-	}
-	t.Fatalf("%s gets no room", n.Name)
-	return ""
+		return owner == n.Name
+	})
+	return room
 }
 
 // StartBroadcast starts a broadcast in a room that n owns.
