@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && long && bench && linux
 
 package relay_test
 
@@ -29,8 +29,7 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// These tests reproduce the measurements behind the choice of relay protocol. Run them
-// with -v.
+// These tests reproduce the measurements behind the choice of relay protocol.
 
 const (
 	frameInterval    = time.Second / 30
@@ -136,7 +135,7 @@ func (c *latencyMeter) report(t *testing.T, what string, cpu time.Duration) {
 		c.firstFrame.Seconds()*1e3, c.live.Seconds()*1e3, at(0.5), at(0.99), at(1), len(c.delays), 100*cpu.Seconds()/measured.Seconds())
 }
 
-const measured = 10 * time.Second
+const measured = 5 * time.Second
 
 func cpuTime(t *testing.T) time.Duration {
 	t.Helper()
@@ -214,7 +213,7 @@ func loopback(t *testing.T) (net.Listener, func(context.Context) (net.Conn, erro
 	}
 }
 
-func TestE2ERelayAgainstWHEP(t *testing.T) {
+func TestE2ERelayAgainstWHEPFigures(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	rooms := sfu.NewRooms(sfu.DefaultConfig(), log)
 	defer rooms.Close()
@@ -288,8 +287,8 @@ func pulledByWHEP(t *testing.T, rooms *sfu.Rooms) {
 	}
 }
 
-// TestE2ERelayWithLoss measures a link with 20 ms of delay each way and up to 5 % loss.
-func TestE2ERelayWithLoss(t *testing.T) {
+// TestE2ERelayWithLossFigures measures a link with 20 ms of delay each way and up to 5 % loss.
+func TestE2ERelayWithLossFigures(t *testing.T) {
 	lab := gatewaytest.NewLab(t)
 	a, b := lab.Namespace("source"), lab.Namespace("edge")
 	link := lab.Link(a, netip.MustParsePrefix("10.77.0.1/24"), b, netip.MustParsePrefix("10.77.0.2/24"), 1, nil, nil)
