@@ -89,7 +89,7 @@ func (e *AACEncoder) encode(ctx context.Context) error {
 		return ctx.Err()
 	}
 	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), ffmpeg.OutputURL(0)))
-	cmd := ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Outputs: 1}
+	cmd := ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Outputs: 1, Urgent: true}
 	timeouts := ffmpeg.Timeouts{Startup: aacStartup, Stall: aacStall, Continuous: true}
 	write := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.feed(ctx, c, first) }
 	read := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.collect(ctx, c, first.At) }
