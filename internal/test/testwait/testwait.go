@@ -1,5 +1,5 @@
-// Package testwait polls for conditions in tests, and holds the timeouts and sizes that
-// depend on the test tier.
+// Package testwait polls for conditions in tests, and holds the sizes that depend
+// on the test tier.
 package testwait
 
 import (
@@ -12,13 +12,7 @@ import (
 // slow the machine is.
 const HangGuard = 30 * time.Second
 
-// Limit returns how long an operation with a real-time limit may take: the limit
-// in make test-long, which has an idle machine, and HangGuard in make test.
-func Limit(limit time.Duration) time.Duration {
-	return Size(max(limit, HangGuard), limit)
-}
-
-// Size returns short in make test and full in make test-long.
+// Size returns short in make test and full in the longer tiers.
 func Size[T ~int | ~int64](short, full T) T {
 	if os.Getenv("SLUICE_LONG") != "" {
 		return full
