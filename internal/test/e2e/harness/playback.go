@@ -20,10 +20,6 @@ func StartSmallFFmpeg(t *testing.T, url string) *gatewaytest.FFmpeg {
 	return gatewaytest.StartFFmpeg(t, url, gatewaytest.FFmpegOptions{Size: "320x180", Bitrate: "200k", GOP: 15})
 }
 
-// The end-to-end tests run real clients against the built program. Files with the
-// build tag long assert the real-time limits that the product promises; the others
-// assert results only and form the smoke stage of make test.
-
 // JoinLimit limits every wait that is not a measurement. It is a hang guard, not a
 // performance limit.
 const JoinLimit = 30 * time.Second
