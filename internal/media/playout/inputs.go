@@ -17,7 +17,8 @@ import (
 const (
 	// A switch may begin at a cached keyframe whose frames are up to this late. They are
 	// shown in a rush, which is worth more if the picture would otherwise stand still.
-	LateSwitch, LateRecovery = 500 * time.Millisecond, 3 * time.Second
+	LateSwitch   = 500 * time.Millisecond
+	LateRecovery = 3 * time.Second
 	// MaxSwitchWait is how long the old program continues while the new one has no keyframe.
 	MaxSwitchWait = 10 * time.Second
 )
@@ -50,7 +51,7 @@ func (s *Inputs[T]) Add(ctx context.Context, t *sfu.Track, state *T, read func(c
 	if s.byTrack == nil {
 		s.byTrack = make(map[*sfu.Track]input[T])
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx) //nolint:gosec // the input keeps cancel, and calls it when it is dropped
 	s.byTrack[t] = input[T]{state, cancel}
 	r, err := frameio.Tap(t, s.Account)
 	if err != nil {

@@ -3,6 +3,7 @@
 package harness
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,18 +33,14 @@ func BuildRelease(t *testing.T, commit string) string {
 		t.Fatal(err)
 	}
 	// Another package's test may be building the same commit.
-	unfinished, err := os.MkdirTemp(kept, "unfinished")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(unfinished) //nolint:errcheck // a leftover does no harm
+	unfinished := fmt.Sprint(program, ".", os.Getpid())
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "source.tar")
 	for _, args := range [][]string{
 		{"git", "-C", gatewaytest.Root(t), "archive", "-o", archive, commit},
 		{"tar", "-xf", archive},
 		{"cp", "-R", filepath.Join(gatewaytest.Root(t), "web", "third_party"), "web"}, // hls.js
-		{"go", "build", "-buildvcs=false", "-o", filepath.Join(unfinished, "sluice"), "."},
+		{"go", "build", "-buildvcs=false", "-o", unfinished, "."},
 	} {
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Dir = dir
@@ -51,7 +48,7 @@ func BuildRelease(t *testing.T, commit string) string {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}
 	}
-	if err := os.Rename(filepath.Join(unfinished, "sluice"), program); err != nil {
+	if err := os.Rename(unfinished, program); err != nil {
 		t.Fatal(err)
 	}
 	return program

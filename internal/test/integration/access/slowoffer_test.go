@@ -32,7 +32,7 @@ func TestSlowOfferDoesNotOutliveItsRoom(t *testing.T) {
 				b := fixture.StartRoom(t)
 				b.Set(`{"wait":true}`)
 				body, send := io.Pipe()
-				req, err := http.NewRequestWithContext(t.Context(), "POST", b.Node.LocalURL()+"/whep/demo", body)
+				req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, b.Node.LocalURL()+"/whep/demo", body)
 				if err != nil {
 					t.Fatal(err)
 				}

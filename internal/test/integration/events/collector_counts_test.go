@@ -64,6 +64,7 @@ func TestCollectorBytesAndCountries(t *testing.T) {
 }
 
 func testCollectorBytesAndCountries(t *testing.T) {
+	t.Helper()
 	cfg, tap, log := fixture.LoopbackConfig(t), &fixture.AnalyticsTap{}, &testlog.Buffer{}
 	cfg.AnalyticsCountries = filepath.Join(t.TempDir(), "countries.mmdb")
 	fixture.WriteFile(t, cfg.AnalyticsCountries, fixture.LoopbackCountry(t, "SE"))

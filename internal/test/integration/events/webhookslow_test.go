@@ -18,6 +18,7 @@ func TestSlowWebhook(t *testing.T) {
 }
 
 func testSlowWebhook(t *testing.T) {
+	t.Helper()
 	slow := sim.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		wait := 12 * time.Second
 		if r.URL.Path == "/hung" {
