@@ -220,14 +220,22 @@ func (s *Server) observe(r *Request, route *Route, res result) {
 		log, message = s.cfg.Log.Error, "request failed"
 	}
 	room, err := r.Room(), res.err
-	// Without valid credentials, the name may contain a key, or be a token that only the auth webhook knows.
-	refused := res.status == http.StatusUnauthorized || res.problem == "too-many-failures"
-	anonymous := r.Credentials.Token == "" && s.cfg.Access.Enabled()
-	if refused || anonymous || access.ResemblesInvite(room) || !name.Valid(room) || s.cfg.Access.IsSecret(r.Context(), room, r.Credentials.Token) {
+	if s.roomMayBeSecret(r, res) {
 		room, err = s.hideUnknownRoom(room, err)
 	}
 	log(message, "request", res.id, "method", r.Method, "route", route.Path, "room", room,
 		"status", res.status, "problem", res.problem, "duration_ms", res.duration.Milliseconds(), "err", err)
+}
+
+// roomMayBeSecret reports whether the room of a request may contain a key, an invite or a token.
+func (s *Server) roomMayBeSecret(r *Request, res result) bool {
+	room, token := r.Room(), r.Credentials.Token
+	if !name.Valid(room) || access.ResemblesInvite(room) {
+		return true
+	}
+	// Without valid credentials, it may be a token that only the auth webhook knows.
+	refused := res.status == http.StatusUnauthorized || res.problem == "too-many-failures"
+	return refused || token == "" && s.cfg.Access.Enabled() || s.cfg.Access.IsSecret(r.Context(), room, token)
 }
 
 // statusWriter records the status of a response, and charges its body to the request.
