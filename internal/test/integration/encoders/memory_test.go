@@ -90,7 +90,7 @@ func TestKeysOfOneCreatorGiveWayTogether(t *testing.T) {
 				hold(room, tenant, host, 3<<20)
 			}
 			time.Sleep(time.Second)
-			if m := memoryOf(t, b.Node); m.Usage > 1 || honest.Ended() {
+			if m := memoryOf(t, b.Node); honest.IsFull() || honest.Ended() {
 				t.Errorf("got %+v, want the tenant's sessions ended in place of the other room's", m)
 			}
 		})
