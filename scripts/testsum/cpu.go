@@ -19,11 +19,11 @@ const sampleInterval = 500 * time.Millisecond
 type cpuMeter struct {
 	mu      sync.Mutex
 	seconds map[string]float64 // by the package's folder, of the binary that ran there last; guarded by mu
-	pids    map[string]int     // of those binaries; guarded by mu
+	last    map[int]float64    // the latest sample of each binary, by process ID; guarded by mu
 }
 
 func newCPUMeter() *cpuMeter {
-	return &cpuMeter{seconds: map[string]float64{}, pids: map[string]int{}}
+	return &cpuMeter{seconds: map[string]float64{}, last: map[int]float64{}}
 }
 
 // run samples until ctx ends. A binary ends with its last test, before a sample for it could be taken.
@@ -55,11 +55,10 @@ func (m *cpuMeter) sample() {
 			if err != nil || !strings.HasSuffix(program, ".test") {
 				continue
 			}
-			if m.pids[dir] != child.PID {
-				m.pids[dir], m.seconds[dir] = child.PID, 0
-			}
-			// An orphaned process takes its time with it.
-			m.seconds[dir] = max(m.seconds[dir], treeSeconds(child, children))
+			// The sum falls when a process is orphaned, as those of a browser are at its end.
+			sum := treeSeconds(child, children)
+			m.seconds[dir] += max(0, sum-m.last[child.PID])
+			m.last[child.PID] = sum
 		}
 	}
 }
