@@ -34,7 +34,7 @@ func (s *stream) appendBatch(b []byte, now time.Time) []byte {
 		s.packets++
 		s.octets += uint32(len(p.packet.Payload))
 	}
-	s.queue.charge(now)
+	s.charge(now)
 	return b
 }
 

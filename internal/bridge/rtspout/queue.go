@@ -48,15 +48,13 @@ func (q *queue) push(p queuedPacket, key bool) (needsKey bool) {
 	if !q.overflowed {
 		q.packets, q.size = append(q.packets, p), q.size+p.size()
 	}
-	q.charge(p.since)
 	return q.overflowed || q.lag(p.since) > maxLag
 }
 
-// charge updates the account. A client that keeps up is not charged for the payloads, which the
-// track holds anyway: otherwise an audience that joins would count the keyframe cache once each.
-func (q *queue) charge(now time.Time) {
+// charge updates the account. shared says that the track still pays for the payloads.
+func (q *queue) charge(shared bool) {
 	size := cap(q.packets) * entrySize
-	if q.lag(now) > memory.MinLag {
+	if !shared {
 		size += q.size
 	}
 	q.account.SetRounded(size)

@@ -11,6 +11,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 const (
@@ -31,13 +32,14 @@ type stream struct {
 	channels    *[2]int // of RTP and RTCP; nil before SETUP
 	queued      chan<- struct{}
 
-	mu       sync.Mutex       // guards the fields below; taken under the track's lock
-	source   egress.Source    // nil while unbound
-	next     uint64           // the source's next packet; 0 until the stream can begin
-	held     []*egress.Packet // those after a gap, in order
-	sequence uint16           // of the last queued packet
-	timeline timeline
-	queue    queue
+	mu         sync.Mutex       // guards the fields below; taken under the track's lock
+	source     egress.Source    // nil while unbound
+	next       uint64           // the source's next packet; 0 until the stream can begin
+	held       []*egress.Packet // those after a gap, in order
+	sequence   uint16           // of the last queued packet
+	timeline   timeline
+	queue      queue
+	recharging bool // a timer will call charge
 
 	reported        time.Time // when the last sender report was sent
 	packets, octets uint32    // sent so far
@@ -94,6 +96,7 @@ func (s *stream) Unbind(src egress.Source) {
 	defer s.mu.Unlock()
 	if s.source == src {
 		s.source, s.next, s.held = nil, 0, nil
+		s.charge(time.Now())
 	}
 }
 
@@ -140,6 +143,26 @@ func (s *stream) release(now time.Time) {
 		}
 	}
 	s.held = slices.Delete(s.held, 0, n)
+	s.charge(now)
+}
+
+// charge updates the queue's account. A client that keeps up with a track is not charged for the
+// payloads, which the track holds anyway: otherwise an audience that joins would count the keyframe
+// cache once each. A timer looks again, because the track and the client may both stop.
+func (s *stream) charge(now time.Time) {
+	shared := s.source != nil && s.queue.lag(now) <= memory.MinLag
+	s.queue.charge(shared)
+	if shared && s.queue.size > 0 && !s.recharging {
+		s.recharging = true
+		time.AfterFunc(memory.MinLag, s.recharge)
+	}
+}
+
+func (s *stream) recharge() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.recharging = false
+	s.charge(time.Now())
 }
 
 func (s *stream) wake() {

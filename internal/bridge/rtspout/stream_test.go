@@ -142,3 +142,36 @@ func TestOnlyASlowClientIsChargedAndGivesWay(t *testing.T) {
 		wantQueue(t, s, "5@4")
 	})
 }
+
+// No packet follows the end of a publication, and the track no longer pays for the payloads.
+func TestQueueIsChargedWhenItsTrackEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, src := newVideo()
+		s.queue.account = testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues)
+		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
+		s.Unbind(src)
+		if got := s.queue.account.Size(); got < 1<<20 {
+			t.Errorf("got %d bytes charged for a queue of 1 MiB", got)
+		}
+		for s.queue.size > 0 {
+			s.appendBatch(nil, time.Now())
+		}
+		if got := s.queue.account.Size(); got >= 1<<20 {
+			t.Errorf("got %d bytes charged for an empty queue", got)
+		}
+	})
+}
+
+// An idle track may give up its keyframe cache, so the charge cannot wait for another packet.
+func TestQueueIsChargedWhenItsTrackIsIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newVideo()
+		s.queue.account = testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues)
+		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
+		time.Sleep(3 * memory.MinLag)
+		synctest.Wait()
+		if got := s.queue.account.Size(); got < 1<<20 {
+			t.Errorf("got %d bytes charged for a queue of 1 MiB", got)
+		}
+	})
+}
