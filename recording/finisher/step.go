@@ -113,6 +113,9 @@ func (s *segment) findSteps() (steps []step) {
 		}
 		before := s.leastDelay(from, i)
 		size := s.leastDelay(i, to) - before
+		if size < 0 && s.advanceAt(i) < -size/2 { // the publisher has caught up, and its clock has not jumped
+			continue
+		}
 		if size.Abs() >= minStep && reaches(jump, size/2) && reaches(s.delay(i)-before, size/2) {
 			steps, since = append(steps, step{sample: i, at: s.arrivals[i], size: size}), i
 		}
@@ -122,6 +125,27 @@ func (s *segment) findSteps() (steps []step) {
 		steps[i].verdict = s.judge(steps[i], reports)
 	}
 	return steps
+}
+
+// advanceAt returns the time from the samples before i to the others. It is negative among B-frames,
+// and where the clock jumps back.
+func (s *segment) advanceAt(i int) time.Duration {
+	before, after := s.samples[max(0, i-maxReorder):i], s.samples[i:min(len(s.samples), i+maxReorder)]
+	return slices.Min(timesOf(after)) - slices.Max(timesOf(before))
+}
+
+// groupStart returns the first sample from i on at which the video can be moved apart without
+// separating B-frames from the frame that was sent before them and is shown after them.
+func (s *segment) groupStart(i int) int {
+	if slices.IsSorted(timesOf(s.samples[i:min(len(s.samples), i+2*maxReorder)])) {
+		return i
+	}
+	for next := i; next < min(len(s.samples), i+maxReorder); next++ {
+		if s.advanceAt(next) > 0 {
+			return next
+		}
+	}
+	return i
 }
 
 // reaches reports whether a change goes at least as far as another, in its direction.
@@ -185,22 +209,27 @@ func (s *segment) lasts(st step, from, to int) bool {
 
 // applySteps moves the samples and the sync points.
 func (s *segment) applySteps(steps []step) {
+	starts := make([]int, 0, len(steps)+1)
+	for _, st := range steps {
+		starts = append(starts, s.groupStart(st.sample))
+	}
+	starts = append(starts, len(s.samples))
 	var wanted, shift time.Duration
 	for n, st := range steps {
-		i, end := st.sample, len(s.samples)
-		if n+1 < len(steps) {
-			end = steps[n+1].sample
-		}
+		i, end := starts[n], starts[n+1]
 		wanted += st.size
-		gap := s.samples[i].Time + wanted - s.samples[i-1].Time - s.length(i-1)
+		advance := s.advanceAt(i) + wanted
+		gap := advance - s.length(i-1)
 		steps[n].size = wanted - shift
 		if s.Kind == spool.Audio { // silence fills whole frames
 			steps[n].size += max(0, gap.Round(silenceDuration)) - gap
+		} else { // the frames keep their order
+			steps[n].size += max(0, time.Millisecond-advance)
 		}
 		for shift += steps[n].size; i < end; i++ {
 			s.samples[i].Time += shift
 		}
-		hole := spool.Hole{Before: st.sample, Reason: spool.Jump, Wall: st.at}
+		hole := spool.Hole{Before: starts[n], Reason: spool.Jump, Wall: st.at}
 		if st.at-s.arrivals[st.sample-1] >= s.spacing+minStep/2 && gap >= minStep/2 {
 			hole.Reason = spool.Paused
 		}

@@ -1,0 +1,63 @@
+package finisher_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/recording/spool"
+)
+
+// displayIndex returns where the nth frame is shown, if each group of ten is sent last frame first.
+func displayIndex(n int) int { return n - n%10 + (n+9)%10 }
+
+// pacedSpec has B-frames and correct timestamps. From the frame first on, both tracks arrive later
+// by change, and so do the reports, which a node derives from the arrivals for RTMP and SRT.
+func pacedSpec(first int, change time.Duration) spoolSpec {
+	var arrived [2]time.Time
+	return spoolSpec{to: 20, edit: func(second int, runs []spool.Run) {
+		for i := range runs {
+			r := &runs[i]
+			start := time.Unix(0, int64(r.Sync.Wall))
+			if 50*second >= first {
+				r.Sync.Wall += change
+			}
+			r.Synced = time.Unix(0, int64(r.Sync.Wall))
+			for n := range r.Units {
+				at := start.Add(time.Duration(n) * 20 * time.Millisecond)
+				if 50*second+n >= first {
+					at = at.Add(change)
+				}
+				if at.After(arrived[i]) {
+					arrived[i] = at
+				}
+				r.Units[n].Arrived = arrived[i]
+				if r.Kind == spool.Video {
+					r.Units[n].Time = r.Sync.Clock + int64(displayIndex(n))*int64(r.Track.Rate)/50
+				}
+			}
+		}
+	}}
+}
+
+func TestStepKeepsTheOrderOfBFrames(t *testing.T) {
+	for _, change := range []time.Duration{-170 * time.Millisecond, 400 * time.Millisecond} {
+		for first := 500; first < 510; first++ {
+			t.Run(fmt.Sprint(change, " at ", first), func(t *testing.T) {
+				_, _, times := finish(t, pacedSpec(first, change))
+				shown := make([]time.Duration, len(times[0]))
+				for n, at := range times[0] {
+					shown[displayIndex(n)] = at
+				}
+				for n := 1; n < len(shown); n++ {
+					if shown[n] <= shown[n-1] {
+						t.Fatalf("frame %d is shown at %v, and the one before it at %v", n, shown[n], shown[n-1])
+					}
+				}
+				if offset := shown[len(shown)-1] - times[1][len(times[1])-1]; offset.Abs() > 20*time.Millisecond {
+					t.Errorf("at the end, the video is %v after its audio", offset)
+				}
+			})
+		}
+	}
+}
