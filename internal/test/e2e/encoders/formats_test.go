@@ -3,8 +3,11 @@
 package encoders_test
 
 import (
+	"cmp"
 	"fmt"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,7 +38,7 @@ func TestE2ELipSync(t *testing.T) {
 			n := startNode(t, ffmpeg)
 			api := fixture.RecordingClient{T: t, Node: n}
 			api.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"auto"}`)
-			<-publish(t, n, ffmpeg, tt.protocol, "-t 7 -g 30 "+tt.options).Done()
+			publishClip(t, n, ffmpeg, tt.protocol, "-t 7 -g 30 "+tt.options)
 			path := "/v1/recordings/" + api.Await("media", fixture.HasMedia)[0].ID
 			fixture.RequestOK(t, n.Node, "POST", path+"/stop", "")
 			api.Await("the end", fixture.AllEnded)
@@ -47,6 +50,24 @@ func TestE2ELipSync(t *testing.T) {
 				t.Errorf("got beeps %v after their flashes, want at least 5, all within 45 ms", offsets)
 			}
 		})
+	}
+}
+
+// publishClip encodes the show first and then sends it, so that a slow encoder cannot fall behind
+// real time. The options may end in -output_ts_offset, which applies to the sending.
+func publishClip(t *testing.T, n fixture.Node, ffmpeg, protocol, options string) {
+	t.Helper()
+	var room struct{ URLs map[string]string }
+	n.Get(t, "/v1/rooms/demo", &room)
+	format, clip := map[string]string{"rtmp": "flv", "srt": "mpegts"}[protocol], filepath.Join(t.TempDir(), "clip")
+	encoding, offset, _ := strings.Cut(options, "-output_ts_offset ")
+	for _, args := range [][]string{
+		append(strings.Fields(strings.ReplaceAll(show, "-re ", "")+encoding), "-f", format, clip),
+		{"-re", "-i", clip, "-c", "copy", "-output_ts_offset", cmp.Or(offset, "0"), "-f", format, room.URLs[protocol]},
+	} {
+		if out, err := exec.CommandContext(t.Context(), ffmpeg, append(strings.Fields("-nostdin -v warning"), args...)...).CombinedOutput(); err != nil {
+			t.Fatalf("ffmpeg %q: %v\n%s", args, err, out)
+		}
 	}
 }
 
