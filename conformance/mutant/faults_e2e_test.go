@@ -59,12 +59,12 @@ func runWithFault(t *testing.T, node *gatewaytest.Node, fault string, only []str
 }
 
 // checksFor returns the check that must detect f and the MUST checks that f should not
-// fail. With -short it includes only the quick ones of the latter.
-func checksFor(f mutant.Fault) []string {
+// fail. With quick it includes only the quick ones of the latter.
+func checksFor(f mutant.Fault, quick bool) []string {
 	list := []string{f.Check}
 	also, _ := mutant.Excuse(f.Name)
 	for _, c := range conformance.Checks() {
-		if c.Level.Binding() && c.ID != f.Check && !matchesID(c.ID, also) && (!testing.Short() || isQuick(&c, f)) {
+		if c.Level.Binding() && c.ID != f.Check && !matchesID(c.ID, also) && (!quick || isQuick(&c, f)) {
 			list = append(list, c.ID)
 		}
 	}
@@ -85,11 +85,11 @@ func isQuick(c *conformance.Check, f mutant.Fault) bool {
 
 // runDirect runs the checks against a node without a proxy. Failures there are
 // unrelated to any fault, and the tests of package conformance report them.
-func runDirect(t *testing.T, node *gatewaytest.Node) map[string]conformance.Result {
+func runDirect(t *testing.T, node *gatewaytest.Node, quick bool) map[string]conformance.Result {
 	t.Helper()
 	var only []string
 	for _, c := range conformance.Checks() {
-		if !testing.Short() || !c.Patient {
+		if !quick || !c.Patient {
 			only = append(only, c.ID)
 		}
 	}
@@ -112,7 +112,8 @@ func run(t *testing.T, target conformance.Target) map[string]conformance.Result 
 
 // TestE2EUnmutated checks that a proxy without a fault does not change any result.
 func TestE2EUnmutated(t *testing.T) {
-	want := runDirect(t, backend(t, ""))
+	t.Parallel()
+	want := runDirect(t, backend(t, ""), testing.Short())
 	// Use a new node, because the first one now rate-limits this address.
 	for id, got := range runWithFault(t, backend(t, ""), "", slices.Collect(maps.Keys(want))) {
 		if got.Result != want[id].Result && want[id].Result != conformance.Fail {
@@ -121,8 +122,10 @@ func TestE2EUnmutated(t *testing.T) {
 	}
 }
 
-// TestE2EFaults tries a third of the faults. The commit chooses which, so that a run can be repeated.
+// TestE2EFaults tries a third of the faults, beside the quick checks. The commit chooses which, so
+// that a run can be repeated. TestE2EAllFaults tries all, beside every MUST check.
 func TestE2EFaults(t *testing.T) {
+	t.Parallel()
 	const share = 3
 	commit, err := exec.Command(testenv.Tool(t, "git"), "rev-parse", "HEAD").Output()
 	if err != nil {
@@ -132,14 +135,14 @@ func TestE2EFaults(t *testing.T) {
 	for i := int(crc32.ChecksumIEEE(commit) % share); i < len(mutant.Faults); i += share {
 		tried = append(tried, mutant.Faults[i])
 	}
-	tryFaults(t, tried)
+	tryFaults(t, tried, true)
 }
 
 // tryFaults checks that each fault is detected by its check and fails no other MUST check unexpectedly.
-func tryFaults(t *testing.T, tried []mutant.Fault) {
+func tryFaults(t *testing.T, tried []mutant.Fault, quick bool) {
 	t.Helper()
 	faults := make(chan mutant.Fault)
-	without := runDirect(t, backend(t, ""))
+	without := runDirect(t, backend(t, ""), quick)
 	var workers sync.WaitGroup
 	for range 6 * runtime.GOMAXPROCS(0) { // nearly all of it is waiting
 		nodes := map[string]*gatewaytest.Node{} // separate nodes per worker, to avoid overload
@@ -150,7 +153,7 @@ func tryFaults(t *testing.T, tried []mutant.Fault) {
 		}
 		workers.Go(func() {
 			for f := range faults {
-				t.Run(f.Name, func(t *testing.T) { tryFault(t, nodes[mutant.Needs(f.Name)], f, without) })
+				t.Run(f.Name, func(t *testing.T) { tryFault(t, nodes[mutant.Needs(f.Name)], f, quick, without) })
 			}
 		})
 	}
@@ -170,12 +173,12 @@ func tryFaults(t *testing.T, tried []mutant.Fault) {
 	workers.Wait()
 }
 
-func tryFault(t *testing.T, node *gatewaytest.Node, f mutant.Fault, without map[string]conformance.Result) {
+func tryFault(t *testing.T, node *gatewaytest.Node, f mutant.Fault, quick bool, without map[string]conformance.Result) {
 	t.Helper()
 	if !hasCheck(f.Check) {
 		t.Fatalf("%s has no check", f.Check)
 	}
-	results := runWithFault(t, node, f.Name, checksFor(f))
+	results := runWithFault(t, node, f.Name, checksFor(f, quick))
 	named := results[f.Check]
 	if named.Result == conformance.Skip && without[f.Check].Result == conformance.Skip {
 		t.Fatalf("%s is skipped on this node, so it cannot detect its fault: %s", f.Check, named.Detail)

@@ -8,4 +8,4 @@ import (
 	"github.com/sluicemedia/sluice/conformance/mutant"
 )
 
-func TestE2EAllFaults(t *testing.T) { tryFaults(t, mutant.Faults) }
+func TestE2EAllFaults(t *testing.T) { tryFaults(t, mutant.Faults, testing.Short()) }
