@@ -42,7 +42,8 @@ func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
 		t.Errorf("got %+v, want only Sam's camera to be received directly", s)
 	}
 	sender.OfferUnasked(ann)
-	sender.WaitFor(harness.PeerConnections+`.flatMap((pc) => pc.getTransceivers()).every((t) => t.currentDirection === 'sendonly')`, 0)
+	// A transceiver has no direction until its negotiation has ended.
+	sender.WaitFor(harness.PeerConnections+`.flatMap((pc) => pc.getTransceivers()).every((t) => t.currentDirection === 'sendonly')`, harness.JoinLimit)
 }
 
 func TestE2EDirectCallLimitsOffers(t *testing.T) {
