@@ -116,6 +116,13 @@ func TestE2ERingInCluster(t *testing.T) {
 		return fixture.ConnectCallDevice(t, fixture.HTTP1.Client(t), n.URL+"/v1/me/events"+query, callToken(t, identity))
 	}
 
+	admin := fixture.Mint(t, fixture.ClaimsWith("operator", "*", auth.Admin))
+	for _, n := range c.Nodes {
+		gatewaytest.Eventually(t, n.Name+" knows that all nodes vote", func() bool {
+			var status struct{ Voters []string }
+			return json.Unmarshal(harness.RequestWithToken(t, "GET", n.URL+"/v1/cluster", admin, "", 200), &status) == nil && len(status.Voters) == len(c.Nodes)
+		})
+	}
 	victim := c.Leader()
 	survivor := harness.OtherNodes(c, victim)[0]
 	knowsBob := func() bool {
@@ -134,7 +141,6 @@ func TestE2ERingInCluster(t *testing.T) {
 	watcher.WantPresence("ann", false)
 	post(survivor, "bob", "/"+call.ID+"/hangup", "", 200)
 	bob.WantCall(call, "ended")
-	admin := fixture.Mint(t, fixture.ClaimsWith("operator", "*", auth.Admin))
 	gatewaytest.Eventually(t, "the room is deleted", func() bool {
 		var rooms struct{ Items []any }
 		return json.Unmarshal(harness.RequestWithToken(t, "GET", survivor.URL+"/v1/rooms", admin, "", 200), &rooms) == nil && len(rooms.Items) == 0

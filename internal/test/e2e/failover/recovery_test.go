@@ -57,16 +57,3 @@ func checkOneOwner(t *testing.T, witness *gatewaytest.Witness) {
 		t.Errorf("got %d responses with the conflicts %v, want some and none", responses, conflicts)
 	}
 }
-
-// awaitVoters waits until the cluster tolerates a fault, and returns its leader. A node is
-// ready before it has a vote.
-func awaitVoters(t *testing.T, c *gatewaytest.Cluster) (leader *gatewaytest.Member) {
-	t.Helper()
-	for _, n := range c.Nodes {
-		gatewaytest.Eventually(t, n.Name+" knows that all nodes vote", func() bool {
-			status := harness.CallCluster[struct{ Voters []string }](t, c, http.StatusOK, http.MethodGet, n.URL+"/v1/cluster")
-			return len(status.Voters) == len(c.Nodes)
-		})
-	}
-	return c.Leader()
-}

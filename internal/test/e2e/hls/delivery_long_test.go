@@ -66,6 +66,7 @@ func TestE2EHLSOwnerCrash(t *testing.T) {
 	before := harness.FetchText(t, edge.URL+old)
 	p := fixture.HLSParse(old, before)
 
+	harness.AwaitVoters(t, c)
 	owner.Kill()
 	killed := time.Now()
 	gatewaytest.Eventually(t, "the owner is known to be dead", func() bool {
