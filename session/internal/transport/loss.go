@@ -16,15 +16,16 @@ type lossMonitor struct {
 	baseline       egress.Arrival // at the last sample that ruled out a small MTU
 	previous       largeSample    // between the last two samples
 	unacked        int8           // consecutive samples in which no media was acknowledged
+	unackedVideo   int8           // those of them in which video was sent
 }
 
 // largeSample counts the large packets sent and stuck, and all NACKs, between two samples.
 type largeSample struct{ sent, stuck, nacks uint64 }
 
 const (
-	// blockedSamples is the number of unacknowledged samples after which media counts
-	// as blocked.
-	blockedSamples = 3
+	// blockedVideoSamples is the number of unacknowledged samples with video after which media
+	// counts as blocked. Audio alone takes blockedSamples, because its reports may be 7.5 s apart.
+	blockedVideoSamples, blockedSamples = 3, 10
 	// minStuckPackets is the number of undeliverable large packets needed to suspect
 	// the MTU.
 	minStuckPackets = 10
@@ -41,7 +42,7 @@ func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
 	}
 	poor := w.isPoor(now, s)
 	switch {
-	case w.unacked >= blockedSamples:
+	case w.unackedVideo >= blockedVideoSamples || w.unacked >= blockedSamples:
 		return CauseMediaBlocked
 	case poor && w.losesLargePackets(s.Arrival):
 		return CausePathMTU
@@ -67,9 +68,12 @@ func (w *lossMonitor) checkLargeArrived(s egress.ViewerStats) {
 func (w *lossMonitor) countUnacked(s egress.ViewerStats) {
 	switch a := s.Arrival; {
 	case a.Progress != w.arrival.Progress || s.Packets == w.packets:
-		w.unacked = 0
+		w.unacked, w.unackedVideo = 0, 0
 	case a.Reports != w.arrival.Reports && w.unacked < blockedSamples:
 		w.unacked++
+		if a.Large+a.Small != w.arrival.Large+w.arrival.Small {
+			w.unackedVideo++
+		}
 	}
 	w.arrival = s.Arrival
 }

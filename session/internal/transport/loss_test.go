@@ -74,6 +74,10 @@ func TestLossCause(t *testing.T) {
 		{"no loss", []second{{healthy, 5}}, ""},
 		{"nothing arrives", []second{{healthy, 2}, {unacked, 3}}, CauseMediaBlocked},
 		{"nothing arrives for a moment", []second{{healthy, 2}, {unacked, 2}, {healthy, 1}}, ""},
+		// Chromium reports on audio up to 7.5 s apart, and sends an empty report each second for the idle video.
+		{"only audio, between its reports", []second{{healthy, 2}, {sent(50, 0, egress.Arrival{Reports: 1}), 8}}, ""},
+		{"only audio, and nothing arrives", []second{{healthy, 2}, {sent(50, 0, egress.Arrival{Reports: 1}), 10}}, CauseMediaBlocked},
+		{"video begins between reports on audio", []second{{sent(50, 0, egress.Arrival{Reports: 1}), 5}, {unacked, 1}}, ""},
 		{"a pause of the publisher", []second{{healthy, 2}, {sent(0, 0, egress.Arrival{Reports: 1}), 5}, {unacked, 1}}, ""},
 		{"a viewer who never reports", []second{{sent(100, 0, egress.Arrival{Large: 100}), 9}}, ""},
 		{
