@@ -106,7 +106,7 @@ func TestE2EAnalyticsCharts(t *testing.T) {
 	for width, kbps := range map[int]int{harness.LowLayer: 100, harness.HighLayer: 900} {
 		encoders = append(encoders, gatewaytest.NewEncoder(fmt.Sprint(width), harness.SteadyVideo(t, width, kbps)))
 	}
-	gatewaytest.PublishClips(t, node.URL+"/whip/demo", gatewaytest.Way{}, gatewaytest.Senders(encoders, recordingtest.Tone(t))...)
+	publisher := gatewaytest.PublishClips(t, node.URL+"/whip/demo", gatewaytest.Way{}, gatewaytest.Senders(encoders, recordingtest.Tone(t))...)
 	harness.AwaitRoom(t, node, "demo")
 	link := gatewaytest.NewUDPRelay(t, node.Media, 1, nil, nil)
 	watch := func(b *gatewaytest.Browser, o gatewaytest.PageOptions) harness.Page {
@@ -124,6 +124,7 @@ func TestE2EAnalyticsCharts(t *testing.T) {
 	good.Visit("about:blank")                                      // before a busy machine can make it change its layer
 	frozen := disturbViewer(t, node.URL, bad, link)
 	bad.Visit("about:blank")
+	publisher.Close() // or it would reconnect to a new room
 	harness.CallAPI(t, "DELETE", node.URL+"/v1/rooms/demo", nil, http.StatusNoContent, nil)
 
 	p := adminPage{harness.Page{Page: browser.Open(node.URL+"/admin?view=analytics&room=demo&by=device", gatewaytest.PageOptions{})}, t}
