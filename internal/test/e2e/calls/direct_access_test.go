@@ -42,8 +42,10 @@ func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
 		t.Errorf("got %+v, want only Sam's camera to be received directly", s)
 	}
 	sender.OfferUnasked(ann)
-	// A transceiver has no direction until its negotiation has ended.
-	sender.WaitFor(harness.PeerConnections+`.flatMap((pc) => pc.getTransceivers()).every((t) => t.currentDirection === 'sendonly')`, harness.JoinLimit)
+	// The audio is inactive, because Sam has no microphone.
+	directions := harness.PeerConnections + `.flatMap((pc) => pc.getTransceivers()).map((t) => t.currentDirection)`
+	sender.WaitFor(directions+`.includes('sendonly')`, harness.JoinLimit)
+	sender.WaitFor(directions+`.every((direction) => !direction?.includes('recv'))`, 0)
 }
 
 func TestE2EDirectCallLimitsOffers(t *testing.T) {

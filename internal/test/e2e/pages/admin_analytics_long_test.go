@@ -124,8 +124,7 @@ func TestE2EAnalyticsCharts(t *testing.T) {
 	good.Visit("about:blank")                                      // before a busy machine can make it change its layer
 	frozen := disturbViewer(t, node.URL, bad, link)
 	bad.Visit("about:blank")
-	publisher.Close() // or it would reconnect to a new room
-	harness.CallAPI(t, "DELETE", node.URL+"/v1/rooms/demo", nil, http.StatusNoContent, nil)
+	publisher.Close()
 
 	p := adminPage{harness.Page{Page: browser.Open(node.URL+"/admin?view=analytics&room=demo&by=device", gatewaytest.PageOptions{})}, t}
 	p.waitFigure("Viewer sessions", "2")
