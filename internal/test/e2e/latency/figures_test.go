@@ -14,7 +14,7 @@ import (
 // TestE2ESmoothFigures measures the first 30 s of a join.
 func TestE2ESmoothFigures(t *testing.T) {
 	links := jitteryLinks()
-	for i, v := range viewThrough(t, startShow(t, "smooth"), gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), links, 0, 30) {
+	for i, v := range viewThrough(t, startShow(t, "smooth"), gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), links, 0, 0, 30) {
 		link := links[i]
 		realtime.AtMost(t, link.name+", freezes", v.freezes, link.maxFreezes)
 		realtime.AtMost(t, link.name+", percent of frames skipped", v.skipped, link.maxSkipped)
