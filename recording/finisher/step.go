@@ -214,6 +214,7 @@ func (s *segment) applySteps(steps []step) {
 		starts = append(starts, s.groupStart(st.sample))
 	}
 	starts = append(starts, len(s.samples))
+	slices.Sort(starts) // two steps in one group may have changed places
 	var wanted, shift time.Duration
 	for n, st := range steps {
 		i, end := starts[n], starts[n+1]
