@@ -37,9 +37,17 @@ func newVideo() (*stream, *source) {
 	return s, src
 }
 
+func (s *stream) setAccount(a *memory.Account) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue.account = a
+}
+
 // wantQueue empties the queue, and compares its sequence numbers and timestamps.
 func wantQueue(t *testing.T, s *stream, want string) {
 	t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var got []string
 	for s.queue.size > 0 {
 		p := s.queue.pop()
@@ -122,7 +130,7 @@ func TestOnlyASlowClientIsChargedAndGivesWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ledger := testledger.Start(t, 1<<30)
 		s, src := newVideo()
-		s.queue.account = ledger.OpenRoom("demo", memory.Queues)
+		s.setAccount(ledger.OpenRoom("demo", memory.Queues))
 		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
 		if got := s.queue.account.Size(); got >= 1<<20 {
 			t.Errorf("got %d bytes charged for a payload that the track still holds", got)
@@ -147,7 +155,7 @@ func TestOnlyASlowClientIsChargedAndGivesWay(t *testing.T) {
 func TestQueueIsChargedWhenItsTrackEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, src := newVideo()
-		s.queue.account = testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues)
+		s.setAccount(testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues))
 		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
 		s.Unbind(src)
 		if got := s.queue.account.Size(); got < 1<<20 {
@@ -166,7 +174,7 @@ func TestQueueIsChargedWhenItsTrackEnds(t *testing.T) {
 func TestQueueIsChargedWhenItsTrackIsIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := newVideo()
-		s.queue.account = testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues)
+		s.setAccount(testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues))
 		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
 		time.Sleep(3 * memory.MinLag)
 		synctest.Wait()
