@@ -27,7 +27,7 @@ func TestE2EUnitRunsFFmpeg(t *testing.T) {
 	const dropIns = "install -D -m 644 -t /etc/systemd/system/sluice.service.d "
 	for i, tc := range []struct{ tree, setup, nice string }{
 		{"/opt/system", ":", "0"},
-		{"/opt/newer", dropIns + "ffmpeg-priority.conf", "0\n5"}, // the AAC encoder keeps the node's priority,
+		{"/opt/newer", dropIns + "ffmpeg-priority.conf", "0\n5"}, // the AAC encoder keeps the node's priority
 		{"/opt/system", dropIns + "hardware-encoder.conf", "0\n5"},
 	} {
 		tree := tc.tree
