@@ -169,7 +169,7 @@ func (c *Claim) ExpectVideo() {
 // Start makes the claim the publication's publisher. Call it once DTLS is connected.
 // The previous claim is notified through ClaimConfig.Ended. The takeover is delayed by
 // a few seconds if it closely follows another one, and until the first keyframe if the
-// previous publisher is on another node.
+// previous publisher is on another node and still sends.
 //
 // Start returns ErrPublicationBusy if another publisher has gone live in the meantime,
 // and ErrClosed if the claim has ended.

@@ -57,13 +57,15 @@ func (p *publication) busy(newcomer *Claim, replace bool, now time.Time) bool {
 // takeoverTime returns the earliest time at which a waiting claim may take over. The
 // result can change, so call it again at that time.
 func (p *publication) takeoverTime() (until time.Time) {
-	if p.current != nil && p.current.relayed != nil {
-		return p.waiting[len(p.waiting)-1].keyframeDeadline()
-	}
-	if p.current == nil || p.takenOver.IsZero() || time.Now().Before(p.current.yieldUntil) {
+	switch {
+	case p.current == nil:
 		return until
+	case p.current.relayed != nil:
+		until = p.waiting[len(p.waiting)-1].keyframeDeadline()
+	case !p.takenOver.IsZero() && !time.Now().Before(p.current.yieldUntil):
+		until = p.takenOver.Add(takeoverCooldown)
 	}
-	until = p.takenOver.Add(takeoverCooldown)
+	// Both delays protect the current publisher's viewers, so neither applies once it is silent.
 	if silent := p.current.lastMediaTime().Add(takeoverSilence); silent.Before(until) {
 		until = silent
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/sluicemedia/sluice/egress"
 )
@@ -35,4 +36,33 @@ func TestTakeoverFromRelayedPublisherSendsKeyframeAtOnce(t *testing.T) {
 			t.Errorf("got the packets %v (unpaced: %t), want the new publisher's keyframe unpaced", v.seqs(), v.joined)
 		}
 	})
+}
+
+// A publisher without a keyframe waits only while the relayed one still sends. After the loss of
+// that one's node, waiting would withhold the audio for nothing.
+func TestTakeoverFromSilentRelayedPublisher(t *testing.T) {
+	for name, tt := range map[string]struct{ silent, wait time.Duration }{
+		"sending":        {0, firstKeyframeWait},
+		"falling silent": {takeoverSilence - time.Second, time.Second},
+		"silent":         {takeoverSilence, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rs := newRooms(t, Config{})
+				old := live(t, rs, "r", "", ClaimConfig{Session: "old", Video: true, Relayed: &Relayed{Path: []string{"n1"}}})
+				time.Sleep(tt.silent)
+				next := publish(t, rs, "r", "", ClaimConfig{Session: "next", Video: true})
+				start := time.Now()
+				wantErr(t, "start", next.Start(), nil)
+				if tt.silent == 0 {
+					time.Sleep(time.Second)
+					old.src.write(datagram(101, 91000, vp8Key))
+				}
+				<-old.ended
+				if got := time.Since(start); got != tt.wait {
+					t.Errorf("got a takeover after %v, want %v", got, tt.wait)
+				}
+			})
+		})
+	}
 }
