@@ -34,7 +34,7 @@ func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 		leader, _ := n.view.lead.get()
 		return leader == n.voter
 	}
-	return voterTransport{addresses: n, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	return voterTransport{addresses: n, ties: &n.ties, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: 3, Timeout: rpcTimeout, Logger: logger,
 		// No pipelining: after a refused request, raft's pipeline can block for good. The
 		// follower then gets heartbeats but no entries, and Shutdown never returns.
@@ -59,6 +59,7 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 		transport: n.client.transport, clusterID: n.store.cluster,
 	}
 	n.port.Handle(n.refuseOldPeers(n.handler(rest)))
+	n.raft.RegisterObserver(n.ties.observer())
 	n.layer.start(n.discovery.serveGreeting)
 	n.running.Go(func() { n.view.watchLeader(n.ctx) })
 	n.running.Go(func() { follow.run(n.ctx) })

@@ -79,6 +79,7 @@ type Node struct {
 	liveness         *liveness
 	feed             *feedServer
 	heartbeatTracker heartbeatTracker
+	ties             tieBreaker
 
 	forgetAfter time.Duration
 

@@ -23,6 +23,7 @@ var errWrongPeer = errors.New("cluster: unexpected raft peer")
 type voterTransport struct {
 	*raft.NetworkTransport
 	addresses raft.ServerAddressProvider
+	ties      *tieBreaker
 }
 
 func (t voterTransport) target(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
@@ -41,7 +42,12 @@ func (t voterTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, req
 }
 
 func (t voterTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, res *raft.RequestPreVoteResponse) error {
-	return t.NetworkTransport.RequestPreVote(id, t.target(id, at), req, res)
+	finish := t.ties.start(req)
+	err := t.NetworkTransport.RequestPreVote(id, t.target(id, at), req, res)
+	if outranked := finish(); outranked {
+		res.Granted = false
+	}
+	return err
 }
 
 func (t voterTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, res *raft.InstallSnapshotResponse, data io.Reader) error {
