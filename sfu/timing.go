@@ -42,7 +42,15 @@ type claimTiming struct {
 	offset  time.Duration
 	sampled time.Duration // when offset was measured
 	known   bool
-	late    bool // the last report was late by more than maxNTPStep
+	late    reportSample // the last report, if it was late by more than maxNTPStep
+}
+
+// reportSample is a sender report of a track.
+type reportSample struct {
+	track     *trackTiming
+	timestamp uint32
+	sent      time.Duration // the publisher's time, relative to claimTiming.base
+	offset    time.Duration // from sent to the report's arrival
 }
 
 // clockMapping pairs an RTP timestamp with a time.
@@ -134,7 +142,7 @@ func (t *trackTiming) arrived(timestamp uint32, now time.Time) {
 	}
 	t.moved = at
 	if t.reported && abs(ahead) > maxReportError { // the timestamps were reset
-		t.reported = false
+		t.reported, t.claim.late = false, reportSample{}
 		t.claim.retarget(at)
 	}
 	if !t.reported || !t.claim.synced() {
@@ -153,39 +161,43 @@ func (t *trackTiming) senderReport(ntp uint64, timestamp uint32, arrived time.Ti
 	if t.received && abs(t.ticks(int32(timestamp-t.arrival.timestampAt(at, t.rate)))) > maxReportError {
 		return
 	}
-	sent, ok := t.claim.sample(ntp, at)
-	if !ok {
-		return
-	}
-	if t.derived && !t.reported {
-		t.valid = false // do not slew from arrival times, which include the transcoder's delay
-	}
-	t.report, t.reported = clockMapping{timestamp, sent + t.claim.offset}, true
-	t.claim.retarget(at)
+	t.claim.sample(t, ntp, timestamp, at)
 }
 
-// sample updates the offset between the two clocks and returns the publisher's time
-// relative to base. The least delayed report wins, because delay is never negative.
-func (g *claimTiming) sample(ntp uint64, at time.Duration) (sent time.Duration, ok bool) {
+// sample updates the offset between the two clocks with a track's sender report, and applies the
+// report. The least delayed report wins, because delay is never negative.
+func (g *claimTiming) sample(t *trackTiming, ntp uint64, timestamp uint32, at time.Duration) {
 	if !g.known {
 		g.base, g.known = ntp, true
 		g.offset, g.sampled = at, at
-		return 0, true
 	}
-	sent = rtptime.Duration(int64(ntp-g.base), rtptime.NTPRate)
-	offset := at - sent
+	sent := rtptime.Duration(int64(ntp-g.base), rtptime.NTPRate)
+	r := reportSample{track: t, timestamp: timestamp, sent: sent, offset: at - sent}
 	expected := g.offset + time.Duration(float64(at-g.sampled)*driftRate)
 	switch {
-	case offset-expected <= maxNTPStep:
-		g.offset = min(offset, expected)
-	case !g.late:
-		g.late = true
-		return 0, false
+	case r.offset-expected <= maxNTPStep:
+		g.offset = min(r.offset, expected)
+	case g.late.track == nil:
+		g.late = r
+		return
 	default: // late twice in a row: the publisher's clock was set back
-		g.offset = offset
+		g.offset = r.offset
+		if abs(g.late.offset-r.offset) <= maxNTPStep { // both tracks must take the step together
+			g.apply(g.late)
+		}
 	}
-	g.late, g.sampled = false, at
-	return sent, true
+	g.late, g.sampled = reportSample{}, at
+	g.apply(r)
+	g.retarget(at)
+}
+
+// apply makes r the last sender report of its track.
+func (g *claimTiming) apply(r reportSample) {
+	t := r.track
+	if t.derived && !t.reported {
+		t.valid = false // do not slew from arrival times, which include the transcoder's delay
+	}
+	t.report, t.reported = clockMapping{r.timestamp, r.sent + g.offset}, true
 }
 
 // synced reports whether every active track has a sender report. Using reports for only

@@ -211,6 +211,36 @@ func TestClockSurvivesBadReports(t *testing.T) {
 	near(t, "video after the second step", v, second(50), 5*time.Millisecond)
 }
 
+// After a stall, an encoder's whole stream is late. The first late report counts once the second
+// confirms it, or the tracks would be out of sync until their next reports.
+func TestClockStepAppliesToBothTracks(t *testing.T) {
+	const stall = 3 * time.Second
+	s := newAVSender()
+	s.media(0)
+	s.report(s.v, 0, 0)
+	s.report(s.a, 0, 0)
+	s.report(s.v, time.Second, stall)
+	s.report(s.a, time.Second, stall)
+	a, v := s.captured(t, time.Second+stall)
+	near(t, "audio", a, time.Second, time.Millisecond)
+	near(t, "video", v, time.Second, time.Millisecond)
+}
+
+// A report that the network delayed is not confirmed by a later step of the publisher's clock.
+func TestClockStepIgnoresADelayedReport(t *testing.T) {
+	const now = 5 * time.Second
+	s := newAVSender()
+	s.media(0)
+	s.report(s.v, 0, 0)
+	s.report(s.a, 0, 0)
+	s.report(s.v, time.Second, 3*time.Second)
+	s.clockOff = -time.Hour
+	s.report(s.a, now, 0)
+	a, v := s.captured(t, now)
+	near(t, "audio", a, now, time.Millisecond)
+	near(t, "video", v, now, time.Millisecond)
+}
+
 func TestClockAfterTimestampReset(t *testing.T) {
 	s := newAVSender()
 	s.media(0)

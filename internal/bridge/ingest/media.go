@@ -171,11 +171,6 @@ func (m *media) prepare(t **track, codec string, at time.Duration) error {
 
 // report ties both tracks to the stream's clock, which shows at now.
 func (m *media) report(at time.Duration, now time.Time) {
-	// After a stall, the clock has been set back. The SFU believes that only from the second
-	// report on, because the network may have delayed one. Announce it first, or the tracks
-	// would be out of sync until the next reports.
-	m.audio.report(at, now)
-
 	m.video.report(at, now)
 	m.audio.report(at, now)
 }
