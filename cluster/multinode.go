@@ -20,6 +20,9 @@ const (
 	rpcTimeout      = 2 * time.Second
 )
 
+// maxIdleRaftConns limits the idle connections that raft keeps to each peer.
+const maxIdleRaftConns = 3
+
 // useClusterTimeouts replaces the single-node timeouts in c with the multi-node ones.
 func useClusterTimeouts(c *raft.Config) {
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = electionTimeout, electionTimeout, leaseTimeout
@@ -35,7 +38,7 @@ func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 		return leader == n.voter
 	}
 	return voterTransport{addresses: n, ties: &n.ties, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: n.layer, MaxPool: 3, Timeout: rpcTimeout, Logger: logger,
+		Stream: n.layer, MaxPool: maxIdleRaftConns, Timeout: rpcTimeout, Logger: logger,
 		// No pipelining: after a refused request, raft's pipeline can block for good. The
 		// follower then gets heartbeats but no entries, and Shutdown never returns.
 		MaxRPCsInFlight: 1,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -38,12 +39,12 @@ func (t voterTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, r
 }
 
 func (t voterTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, res *raft.RequestVoteResponse) error {
-	return t.NetworkTransport.RequestVote(id, t.target(id, at), req, res)
+	return retryVote(func() error { return t.NetworkTransport.RequestVote(id, t.target(id, at), req, res) })
 }
 
 func (t voterTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, res *raft.RequestPreVoteResponse) error {
 	finish := t.ties.start(req)
-	err := t.NetworkTransport.RequestPreVote(id, t.target(id, at), req, res)
+	err := retryVote(func() error { return t.NetworkTransport.RequestPreVote(id, t.target(id, at), req, res) })
 	if outranked := finish(); outranked {
 		res.Granted = false
 	}
@@ -56,6 +57,18 @@ func (t voterTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
 
 func (t voterTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, res *raft.TimeoutNowResponse) error {
 	return t.NetworkTransport.TimeoutNow(id, t.target(id, at), req, res)
+}
+
+// retryVote sends a request for a vote, and repeats it if it fails early. Idle connections to a
+// peer that has restarted fail at their next use, and raft would spend an election timeout on each.
+func retryVote(send func() error) error {
+	start := time.Now()
+	for retries := 0; ; retries++ {
+		err := send()
+		if err == nil || retries == maxIdleRaftConns || time.Since(start) > electionTimeout {
+			return err
+		}
+	}
 }
 
 // dialVoter opens a raft connection and verifies the peer with a greeting, which

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -85,4 +87,34 @@ func testFollowerCatchesUpAfterRefusing(t *testing.T) {
 		disks[follower.name].full.Store(false)
 		testwait.Eventually(t, "the follower has every room", func() bool { return len(follower.Rooms("", 0)) == (round+1)*writers })
 	}
+}
+
+// Raft keeps idle connections between followers, and finds one closed only when it next sends a
+// request. That must not cost a round of the election.
+func TestVotesReachARestartedPeer(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
+		_, others := leaderOf(t, nodes)
+		transport, peer := others[0].transport.(voterTransport), others[1]
+		id, at := raft.ServerID(peer.voter), peer.transport.LocalAddr()
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+		for name, request := range map[string]func() error{
+			"pre-vote": func() error {
+				return transport.RequestPreVote(id, at, &raft.RequestPreVoteRequest{RPCHeader: header}, &raft.RequestPreVoteResponse{})
+			},
+			"vote": func() error {
+				return transport.RequestVote(id, at, &raft.RequestVoteRequest{RPCHeader: header}, &raft.RequestVoteResponse{})
+			},
+		} {
+			if err := request(); err != nil {
+				t.Fatal(err)
+			}
+			peer.stop(t)
+			peer.start(t, joining(nodes, 3))
+			peer.awaitReady(t)
+			if err := request(); err != nil {
+				t.Errorf("%s after the restart: got %v, want a response", name, err)
+			}
+		}
+	})
 }
