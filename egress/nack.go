@@ -315,10 +315,7 @@ func (s *Stream) transmitRTX(out *batch, h *header, b *binding, p *Packet) (size
 	buf := out.reserve()
 	n := h.put(buf)
 	binary.BigEndian.PutUint16(buf[n:], original)
-	end := n + 2 + copy(buf[n+2:], p.Payload)
-	if b.shift.changes(p) {
-		b.shift.apply(buf[n+2:end], p)
-	}
+	end := n + 2 + b.shift.copyPayload(buf[n+2:], p)
 	size = v.rtpOut.Encrypt(buf, n, buf[n:end], h.ssrc, index)
 	out.add(v.to, size)
 	return size

@@ -6,18 +6,28 @@ import "encoding/binary"
 // descriptor (RFC 7741 section 4.2, RFC 9628 section 4.2). Each source starts with its
 // own values, and after a step back libwebrtc drops frames until the values pass those
 // that it has seen. They are therefore rewritten to continue across a source change.
+//
+// An ID has 7 or 15 bits, and pion uses 7 until it needs more. libwebrtc reads both forms as one
+// 15-bit sequence, so a shifted ID is sent with 15 bits, unless its source wraps at 7.
 
 // pictureIDs holds the picture ID and TL0PICIDX of a frame, where present.
 type pictureIDs struct {
 	id            uint16
 	tl0           uint8
 	hasID, hasTL0 bool
+	short         bool // the ID has 7 bits
 }
 
 // pictureShift is the offset that a binding adds to picture IDs and TL0PICIDX.
 type pictureShift struct {
 	id  uint16
 	tl0 uint8
+
+	// wraps is set if the source wrapped at 7 bits, with the packet observed. Earlier packets
+	// keep their form, because a retransmission without RTX must be identical.
+	wraps     bool
+	lastShort uint8  // the ID of the packet observed if it has 7 bits, and otherwise 0
+	observed  uint64 // the highest Packet.Seq sent, until wraps is set
 }
 
 // pictureIDs returns the values in the packet's payload descriptor.
@@ -25,7 +35,8 @@ func (p *Packet) pictureIDs() (n pictureIDs) {
 	if at := int(p.PictureID); at != 0 && at+1 < len(p.Payload) {
 		n.hasID = true
 		n.id = uint16(p.Payload[at])
-		if n.id&0x80 != 0 { // M: 15 bits
+		n.short = n.id&0x80 == 0 // the M bit
+		if !n.short {
 			n.id = binary.BigEndian.Uint16(p.Payload[at:]) & 0x7fff
 		}
 	}
@@ -58,20 +69,46 @@ func (n *pictureIDs) record(p *Packet, by pictureShift) {
 	}
 }
 
-// changes reports whether the shift modifies the payload of p.
-func (by pictureShift) changes(p *Packet) bool {
-	return by != pictureShift{} && (p.PictureID != 0 || p.TL0 != 0)
+// observe detects a source that wraps at 7 bits. Call it before p is first sent.
+func (by *pictureShift) observe(p *Packet) {
+	if by.id == 0 || by.wraps || p.Seq <= by.observed {
+		return
+	}
+	by.observed = p.Seq
+	switch n := p.pictureIDs(); {
+	case !n.short:
+		by.lastShort = 0
+	case uint8(n.id) < by.lastShort:
+		by.wraps = true
+	default:
+		by.lastShort = uint8(n.id)
+	}
 }
 
-// apply writes the shifted values into payload, a copy of p.Payload.
-func (by pictureShift) apply(payload []byte, p *Packet) {
-	n := p.pictureIDs()
-	if at := int(p.PictureID); n.hasID && payload[at]&0x80 != 0 {
-		binary.BigEndian.PutUint16(payload[at:], (n.id+by.id)|0x8000)
-	} else if n.hasID {
-		payload[at] = uint8(n.id+by.id) & 0x7f
-	}
+// changes reports whether the shift modifies the payload of p.
+func (by *pictureShift) changes(p *Packet) bool {
+	return (by.id != 0 || by.tl0 != 0) && (p.PictureID != 0 || p.TL0 != 0)
+}
+
+// copyPayload copies p.Payload to buf with the shifted values, and returns its length, which
+// may have grown by one byte.
+func (by *pictureShift) copyPayload(buf []byte, p *Packet) int {
+	size, n := copy(buf, p.Payload), p.pictureIDs()
 	if n.hasTL0 {
-		payload[p.TL0] = n.tl0 + by.tl0
+		buf[p.TL0] = n.tl0 + by.tl0
 	}
+	if !n.hasID || by.id == 0 {
+		return size
+	}
+	at := int(p.PictureID)
+	if n.short && by.wraps && p.Seq >= by.observed {
+		buf[at] = uint8(n.id+by.id) & 0x7f
+		return size
+	}
+	if n.short {
+		copy(buf[at+1:], buf[at:size])
+		size++
+	}
+	binary.BigEndian.PutUint16(buf[at:], (n.id+by.id)|0x8000)
+	return size
 }

@@ -2,6 +2,7 @@ package egress
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -99,6 +100,58 @@ func TestPictureIDsContinue(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// pion's IDs have 7 bits up to 127, and then 15. libwebrtc reads both as one 15-bit sequence, and
+// decodes nothing after a step in it. Other sources wrap at 7 bits, and keep doing so.
+func TestShortPictureIDs(t *testing.T) {
+	for name, tt := range map[string]struct {
+		source []numbering
+		want   []uint16
+	}{
+		"growing":     {[]numbering{{126, 1, "il"}, {127, 2, "il"}, {128, 3, "Il"}, {129, 4, "Il"}}, []uint16{301, 302, 303, 304}},
+		"wrapping":    {[]numbering{{126, 1, "il"}, {127, 2, "il"}, {0, 3, "il"}, {1, 4, "il"}}, []uint16{301, 302, 303 % 128, 304 % 128}},
+		"15-bit wrap": {[]numbering{{32766, 1, "Il"}, {32767, 2, "Il"}, {0, 3, "il"}, {1, 4, "il"}}, []uint16{301, 302, 303, 304}},
+	} {
+		for repair, format := range map[string]Format{"RTX": videoFormat, "plain": plainFormat} {
+			t.Run(name+"/"+repair, func(t *testing.T) {
+				_, v, client := start(t, gcm, defaultStreams())
+				s := v.Stream("video")
+				play := func(frames ...numbering) []clientDatagram {
+					src := newTrack(90000)
+					s.Bind(src, format, nil)
+					for i, n := range frames {
+						p := n.packet(src, base+uint64(i), uint32(i)*3000, "content")
+						p.Key = i == 0
+						s.Write(p)
+					}
+					return slices.DeleteFunc(client.take(), func(d clientDatagram) bool { return d.rtp == nil })
+				}
+				play(numbering{300, 50, "Il"})
+				sent := play(tt.source...)
+				var ids, nacks []uint16
+				for i, d := range sent {
+					got := parseVP8(t, d.payload)
+					ids, nacks = append(ids, got.PictureID), append(nacks, d.rtp.SequenceNumber)
+					if want := 51 + uint8(i); got.TL0PICIDX != want || string(got.Payload) != "content" {
+						t.Errorf("frame %d: got %+v, want TL0PICIDX %d and the same content", i, got, want)
+					}
+				}
+				if !slices.Equal(ids, tt.want) {
+					t.Errorf("got the IDs %v, want %v", ids, tt.want)
+				}
+				request := &rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(nacks)}
+				if err := v.HandleRTCP(client.encrypt(request)); err != nil {
+					t.Fatal(err)
+				}
+				if !slices.EqualFunc(client.take(), sent, func(again, first clientDatagram) bool {
+					return bytes.Equal(again.ciphertext, first.ciphertext) || repair == "RTX" && bytes.Equal(again.payload[2:], first.payload)
+				}) {
+					t.Error("the retransmissions differ from the packets")
+				}
+			})
+		}
 	}
 }
 

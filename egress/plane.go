@@ -16,8 +16,8 @@ var ErrClosed = errors.New("egress: closed")
 const bufferSize = 2048
 
 // maxPayload is the longest payload that is forwarded, with room for the
-// original sequence number of a retransmission (RFC 4588).
-const maxPayload = bufferSize - maxHeader - protect.MaxOverhead - 2
+// original sequence number of a retransmission (RFC 4588) and a longer picture ID.
+const maxPayload = bufferSize - maxHeader - protect.MaxOverhead - 3
 
 // Plane is the sending side of the media sockets, shared by all viewers. Viewers are
 // distributed over shards, one per socket. Each shard has a goroutine that sleeps while

@@ -43,6 +43,7 @@ type Format struct {
 type binding struct {
 	source  Source
 	format  Format
+	invalid bool         // Forsake has disabled retransmission from this binding
 	open    bool         // the first packet was sent, and the fields below are set
 	first   uint64       // its sequence number
 	newest  uint64       // highest sequence number seen
@@ -53,7 +54,6 @@ type binding struct {
 	ended   time.Time // zero while bound
 	// lastArrival is the latest Packet.Arrived of the packets sent, in Unix nanoseconds.
 	lastArrival int64
-	invalid     bool // Forsake has disabled retransmission from this binding
 }
 
 // maxGap is the largest jump in sequence numbers that is passed on as loss; a larger
@@ -341,6 +341,7 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	if p.MarkerAdded {
 		s.recordAddedMarker(index)
 	}
+	b.shift.observe(p)
 	size := s.transmit(out, &h, b, p, index)
 	switch {
 	case h.hasTransport && l != nil:
@@ -408,8 +409,7 @@ func (s *Stream) transmit(out *batch, h *header, b *binding, p *Packet, index ui
 	buf := out.reserve()
 	n, payload := h.put(buf), p.Payload
 	if b.shift.changes(p) {
-		payload = buf[n : n+copy(buf[n:], p.Payload)]
-		b.shift.apply(payload, p)
+		payload = buf[n : n+b.shift.copyPayload(buf[n:], p)]
 	}
 	n = v.rtpOut.Encrypt(buf, n, payload, h.ssrc, index)
 	out.add(v.to, n)
