@@ -85,7 +85,7 @@ const (
 )
 
 // StartCluster runs a cluster until the test ends. It returns when every node
-// is ready for sessions.
+// is ready for sessions and, unless the API needs a token, knows all voters.
 func StartCluster(t testing.TB, o ClusterOptions) *Cluster {
 	t.Helper()
 	if o.Nodes == 0 {
@@ -114,6 +114,7 @@ func StartCluster(t testing.TB, o ClusterOptions) *Cluster {
 	for _, n := range c.Nodes {
 		n.WaitReady(clusterStartTimeout)
 	}
+	c.awaitVoters()
 	return c
 }
 

@@ -56,6 +56,27 @@ func (c *Cluster) Leader() *Member {
 	return nil
 }
 
+// awaitVoters waits until the cluster tolerates as many faults as its size allows. A node is
+// ready before it has a vote, and a leader that is lost in that time has no successor.
+func (c *Cluster) awaitVoters() {
+	c.t.Helper()
+	const maxVoters = 5
+	want := min(len(c.Nodes), maxVoters)
+	if want%2 == 0 {
+		want--
+	}
+	for _, n := range c.Nodes {
+		Eventually(c.t, n.Name+" knows all voters", func() bool {
+			code, body, err := c.Ask(c.t.Context(), http.MethodGet, n.URL+"/v1/cluster", "")
+			if code == http.StatusUnauthorized || code == http.StatusForbidden {
+				return true
+			}
+			var status struct{ Voters []string }
+			return err == nil && json.Unmarshal(body, &status) == nil && len(status.Voters) >= want
+		})
+	}
+}
+
 // claimOffer is a minimal offer that the server accepts. It never connects.
 const claimOffer = `v=0
 o=- 1 1 IN IP4 127.0.0.1

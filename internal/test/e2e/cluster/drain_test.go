@@ -15,7 +15,6 @@ import (
 func TestE2EClusterDrain(t *testing.T) {
 	const deadline = 6 * time.Second
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true, Flags: []string{"--drain-deadline", deadline.String()}})
-	harness.AwaitVoters(t, c)
 	n := c.Nodes[0]
 	on := harness.StartBroadcast(t, c, n, "cut")
 	n.Cut()

@@ -14,7 +14,7 @@ import (
 func TestE2ESmokeFailover(t *testing.T) {
 	t.Parallel()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})
-	leader := harness.AwaitVoters(t, c)
+	leader := c.Leader()
 	live := harness.StartBroadcast(t, c, leader, "live")
 	defer live.Stop()
 	leader.Kill()

@@ -46,7 +46,7 @@ func startForwardedShow(t *testing.T) (s forwardedShow) {
 	t.Helper()
 	ffmpeg, video := gatewaytest.FFmpegs(t)[0], numberedVideo(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Flags: []string{"--srt", ":8890", "--relay", "always", "--ffmpeg", ffmpeg}})
-	s.owner = harness.AwaitVoters(t, c)
+	s.owner = c.Leader()
 	room := harness.ClaimRoomOn(t, c, s.owner, "show")
 	entry, err := url.Parse(harness.OtherNodes(c, s.owner)[0].URL)
 	if err != nil {

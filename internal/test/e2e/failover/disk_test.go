@@ -35,7 +35,7 @@ func TestE2EClusterDisk(t *testing.T) {
 		{"hung-leader", true, (*gatewaytest.Disk).Freeze, (*gatewaytest.Disk).Thaw},
 		{"failing-follower", false, (*gatewaytest.Disk).Break, nil}, // last, because it cannot be undone
 	} {
-		victim := harness.AwaitVoters(t, c)
+		victim := c.Leader()
 		if !f.leads {
 			victim = harness.OtherNodes(c, victim)[0]
 		}

@@ -17,7 +17,7 @@ import (
 func TestE2EClusterFreeze(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})
 	machine := realtime.Watch(t)
-	victim := harness.AwaitVoters(t, c)
+	victim := c.Leader()
 	affected, safe := harness.StartBroadcast(t, c, victim, "frozen"), harness.StartBroadcast(t, c, harness.OtherNodes(c, victim)[0], "safe")
 	witness := c.Watch(affected.Room, safe.Room)
 	start := time.Now()

@@ -17,7 +17,7 @@ import (
 func TestE2EClusterKill(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})
 	machine := realtime.Watch(t)
-	victim := harness.AwaitVoters(t, c)
+	victim := c.Leader()
 	others := harness.OtherNodes(c, victim)
 	affected, safe := harness.StartBroadcast(t, c, victim, "killed"), harness.StartBroadcast(t, c, others[0], "safe")
 	idle := harness.ClaimRoomOn(t, c, victim, "idle")

@@ -223,7 +223,6 @@ func checkLinearizable(t *testing.T, clients int, pause time.Duration, injectFau
 		t: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true, Proxied: true}),
 		startTime: time.Now(), lost: map[string]int{},
 	}
-	harness.AwaitVoters(t, p.c)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

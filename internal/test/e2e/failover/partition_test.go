@@ -45,7 +45,7 @@ func impairLeader(t *testing.T, fault gatewaytest.Impairment, during func(c *gat
 	t.Helper()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true})
 	machine := realtime.Watch(t)
-	victim := harness.AwaitVoters(t, c)
+	victim := c.Leader()
 	other := harness.OtherNodes(c, victim)[0]
 	minor, major := harness.StartBroadcast(t, c, victim, "minor"), harness.StartBroadcast(t, c, other, "major")
 	witness := c.Watch(minor.Room, major.Room)

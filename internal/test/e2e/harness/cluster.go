@@ -93,19 +93,6 @@ func (b Broadcast) AwaitRecovery(t *testing.T, after time.Time) time.Duration {
 	return 0
 }
 
-// AwaitVoters waits until the cluster tolerates a fault, and returns its leader. A node is
-// ready before it has a vote.
-func AwaitVoters(t *testing.T, c *gatewaytest.Cluster) (leader *gatewaytest.Member) {
-	t.Helper()
-	for _, n := range c.Nodes {
-		gatewaytest.Eventually(t, n.Name+" knows that all nodes vote", func() bool {
-			status := CallCluster[struct{ Voters []string }](t, c, http.StatusOK, http.MethodGet, n.URL+"/v1/cluster")
-			return len(status.Voters) == len(c.Nodes)
-		})
-	}
-	return c.Leader()
-}
-
 // OtherNodes returns all nodes except one.
 func OtherNodes(c *gatewaytest.Cluster, except *gatewaytest.Member) (list []*gatewaytest.Member) {
 	for _, n := range c.Nodes {

@@ -65,8 +65,6 @@ func TestE2EHLSOwnerCrash(t *testing.T) {
 	old := fixture.HLSRenditions("demo", harness.FetchText(t, edge.URL+fixture.HLSIndex))[0]
 	before := harness.FetchText(t, edge.URL+old)
 	p := fixture.HLSParse(old, before)
-
-	harness.AwaitVoters(t, c)
 	owner.Kill()
 	killed := time.Now()
 	gatewaytest.Eventually(t, "the owner is known to be dead", func() bool {

@@ -47,7 +47,6 @@ func TestE2EManualRecordingResumes(t *testing.T) {
 	deleted := record("deleted").ID
 	await("resumed", "media is recorded", fixture.HasMedia)
 	stop(first["stopped-before"])
-	harness.AwaitVoters(t, c)
 	n1.Kill()
 	publisher.Close() // or it would reconnect and resume the recording
 	gatewaytest.Eventually(t, "n1 is dead", func() bool {
