@@ -18,8 +18,8 @@ const maxStep = time.Hour
 
 // clockSample is the result of Source.Clock at a given time.
 type clockSample struct {
-	timestamp uint32
 	at        time.Time
+	timestamp uint32
 	ok        bool
 }
 
