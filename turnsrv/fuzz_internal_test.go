@@ -97,6 +97,7 @@ func FuzzPacketConn(f *testing.F) {
 	}, started: time.Now(), challengeLimiter: newPrefixLimiter(0, 0), bindingLimiter: newPrefixLimiter(0, 0)}
 	s.cfg.Limits.AllocationsOfSession = 1 << 20
 	s.allocations, s.perSession, s.perAddress = map[*allocation]struct{}{}, map[string]int{}, map[netip.Addr]int{}
+	s.perSubnet = map[netip.Addr]int{}
 	s.packetConns, s.connsPerAddress, s.ports = map[*packetConn]struct{}{}, map[netip.Addr]int{}, map[uint16]bool{}
 	s.buffers.New = func() any { return new([datagramBuffer]byte) }
 	s.SetOthers(nil)

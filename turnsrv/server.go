@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 )
 
 // Server is a TURN server for clients that cannot reach the media addresses directly.
@@ -32,6 +34,7 @@ type Server struct {
 	allocations     map[*allocation]struct{}
 	perSession      map[string]int
 	perAddress      map[netip.Addr]int
+	perSubnet       map[netip.Addr]int
 	packetConns     map[*packetConn]struct{}
 	connsPerAddress map[netip.Addr]int // TCP and TLS
 	ports           map[uint16]bool    // reserved relay ports
@@ -46,7 +49,7 @@ func New(cfg Config) (*Server, error) {
 		bindingLimiter:   newPrefixLimiter(5*cfg.Limits.Challenges, 5*cfg.Limits.ChallengesOfAll), // Binding responses amplify traffic twofold, challenges fourfold
 		buffers:          sync.Pool{New: func() any { return new([datagramBuffer]byte) }},
 		allocations:      make(map[*allocation]struct{}),
-		perSession:       make(map[string]int), perAddress: make(map[netip.Addr]int),
+		perSession:       make(map[string]int), perAddress: make(map[netip.Addr]int), perSubnet: make(map[netip.Addr]int),
 		packetConns: make(map[*packetConn]struct{}), connsPerAddress: make(map[netip.Addr]int), ports: make(map[uint16]bool),
 	}
 	s.SetOthers(nil)
@@ -152,12 +155,17 @@ func (s *Server) Close() error {
 type account struct {
 	session string
 	address netip.Addr // zero for session credentials and for loopback
+	subnet  netip.Addr // zero for loopback
 }
 
 func accountOf(l login, from netip.Addr) account {
 	a := account{session: l.subject}
 	from = from.Unmap()
-	if !l.hasSession() && !from.IsLoopback() {
+	if from.IsLoopback() {
+		return a
+	}
+	a.subnet = fairshare.Subnet(from)
+	if !l.hasSession() {
 		a.address = from
 	}
 	return a
@@ -174,6 +182,7 @@ func (s *Server) admit(a *allocation) bool {
 	}
 	s.allocations[a] = struct{}{}
 	s.perSession[acct.session]++
+	s.perSubnet[acct.subnet]++
 	if acct.address.IsValid() {
 		s.perAddress[acct.address]++
 	}
@@ -183,6 +192,11 @@ func (s *Server) admit(a *allocation) bool {
 
 // hasQuotaLocked reports whether acct may have another allocation. s.mu must be held.
 func (s *Server) hasQuotaLocked(acct account) bool {
+	// One client can open many sessions, so the last tenth is kept for subnets that hold less than that.
+	total := min(s.cfg.Limits.Allocations, int(s.cfg.Ports.Last)-int(s.cfg.Ports.First)+1)
+	if kept := total / 10; acct.subnet.IsValid() && kept > 0 && len(s.allocations) >= total-kept && s.perSubnet[acct.subnet] >= kept {
+		return false
+	}
 	return s.perSession[acct.session] < s.cfg.Limits.AllocationsOfSession &&
 		(!acct.address.IsValid() || s.perAddress[acct.address] < s.cfg.Limits.AllocationsOfAddress)
 }
@@ -204,6 +218,7 @@ func (s *Server) release(a *allocation) {
 	delete(s.allocations, a)
 	delete(s.ports, a.relayed.Port())
 	decrement(s.perSession, a.account.session)
+	decrement(s.perSubnet, a.account.subnet)
 	if a.account.address.IsValid() {
 		decrement(s.perAddress, a.account.address)
 	}
