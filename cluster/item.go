@@ -52,10 +52,8 @@ func (n *Node) PutItem(ctx context.Context, req Request, item Item) (Item, error
 	if err := item.validate(); err != nil {
 		return Item{}, err
 	}
-	if _, replaces := n.Item(item.Kind, item.Room, item.Name); !replaces {
-		if err := n.checkSpace("keys, sources and destinations", preallocated/2); err != nil {
-			return Item{}, err
-		}
+	if err := n.checkSpaceForItem(item); err != nil {
+		return Item{}, err
 	}
 	k := putItem
 	if item.Version == creatorVersion {

@@ -20,6 +20,26 @@ func (n *Node) checkSpaceForRoom(room Room) error {
 	return n.checkSpace("rooms", preallocated/2)
 }
 
+// checkSpaceForUpdate is checkSpace for a room's new settings. Locking a room may use all of the space.
+func (n *Node) checkSpaceForUpdate(room Room) error {
+	if current, _ := n.Room(room.Name); room.Locked && !current.Locked {
+		return nil
+	}
+	return n.checkSpaceForSettings()
+}
+
+// checkSpaceForSettings is checkSpace for a change of a room or an item, which a caller can repeat
+// without limit.
+func (n *Node) checkSpaceForSettings() error { return n.checkSpace("settings", preallocated/8*3) }
+
+// checkSpaceForItem is checkSpace for a stream key, source or destination.
+func (n *Node) checkSpaceForItem(item Item) error {
+	if _, replaces := n.Item(item.Kind, item.Room, item.Name); replaces {
+		return n.checkSpaceForSettings()
+	}
+	return n.checkSpace("keys, sources and destinations", preallocated/2)
+}
+
 // checkSpaceForEntry is checkSpace for a new call or invite. The other tables serve moderators
 // or the nodes themselves, and a call that exists must be able to end.
 func (n *Node) checkSpaceForEntry(e Entry) error {
@@ -30,7 +50,7 @@ func (n *Node) checkSpaceForEntry(e Entry) error {
 }
 
 // checkSpace returns an error if the disk is full and the log or the state has less than keep
-// bytes of its preallocated space. Those are left to changes of what exists.
+// bytes of its preallocated space. Those are left to more urgent writes.
 func (n *Node) checkSpace(what string, keep int64) error {
 	if !n.addPending() { // keeps the files open
 		return nil // the write fails later

@@ -25,6 +25,11 @@ func TestFullDiskLeavesSpaceForModeration(t *testing.T) {
 	for name, write := range map[string]func(*testing.T, *Node, string) error{
 		"calls":   putIn("calls"),
 		"invites": putIn("invite"),
+		"settings": func(t *testing.T, n *Node, key string) error {
+			t.Helper()
+			_, err := n.UpdateRoom(t.Context(), Request{}, Room{Name: "demo", PasswordHash: key + pad}, 0)
+			return err
+		},
 		"rooms": func(t *testing.T, n *Node, key string) error {
 			t.Helper()
 			_, err := n.CreateRoom(t.Context(), Request{}, Room{Name: key, PasswordHash: pad})

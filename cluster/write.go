@@ -36,6 +36,9 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 // UpdateRoom replaces the settings of a room. If ifRevision is not zero and is not the
 // room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
+	if err := n.checkSpaceForUpdate(room); err != nil {
+		return Room{}, err
+	}
 	k := updateRoom
 	switch {
 	case room.hasV4Fields():
