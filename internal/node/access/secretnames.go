@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"path"
 	"regexp"
 	"strings"
 )
@@ -35,6 +36,9 @@ func (a *Authority) IsSecret(ctx context.Context, name, token string) bool {
 		return false
 	}
 	_, err := v.Static.Verify(ctx, name)
+	if extension := path.Ext(name); err != nil && extension != "" { // as in KEY.m3u8
+		_, err = v.Static.Verify(ctx, strings.TrimSuffix(name, extension))
+	}
 	return err == nil
 }
 

@@ -36,6 +36,7 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 			{"POST", "/whip/demo/" + key, static, sdp, "not-found"},
 			{"POST", "/whip/demo/" + static, static, sdp, "not-found"},
 			{"POST", "/whip/demo/" + static, key, sdp, "not-found"},
+			{"POST", "/whip/demo/" + static + ".m3u8", jwt, sdp, "not-found"},
 			{"POST", "/whip/" + key, "", sdp, "not-found"},
 			{"POST", "/whip/" + static, static, sdp, "not-found"},
 			{"POST", "/whip/" + jwt, "", sdp, "not-found"},
