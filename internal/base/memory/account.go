@@ -86,6 +86,12 @@ func (a *Account) Size() int64 {
 	return max(a.size.Load(), 0)
 }
 
+// Owner returns who is charged.
+func (a *Account) Owner() (owner Owner) {
+	a.locked(func() { owner = a.root.owner })
+	return owner
+}
+
 // Allowance returns how many bytes a cache, window or queue may keep. It is math.MaxInt64 unless
 // the owner has had to give way, and may be 0. The holder keeps what it needs to work at all.
 func (a *Account) Allowance() int64 {

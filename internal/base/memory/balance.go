@@ -50,11 +50,8 @@ func (l *Ledger) Run(ctx context.Context) {
 // memory is not short, and the room of the largest account that gives way.
 func (l *Ledger) balance() (pause time.Duration, room string) {
 	l.mu.Lock()
-	if !l.isFull() {
-		l.fullSince = time.Time{}
-	} else if l.fullSince.IsZero() {
-		l.fullSince = time.Now()
-	}
+	l.fullSince = trueSince(l.isFull(), l.fullSince)
+	l.overSince = trueSince(l.load() > l.limit.Load(), l.overSince)
 	if !l.isShort() {
 		l.uncrowded = nil
 		l.wakeAt.Store(l.shortAt())
@@ -73,7 +70,7 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	for _, e := range held {
 		shrinking = slices.AppendSeq(shrinking, e.withParts())
 	}
-	if l.load() > l.limit.Load() {
+	if l.load()-l.aboutToBeDropped(shrinking) > l.limit.Load() {
 		shrinking = append(shrinking, l.httpAccounts()...)
 	}
 	shrinks := l.shrink(shrinking)
@@ -91,6 +88,28 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	limit := l.limit.Load()
 	l.wakeAt.Store(max(limit, l.load()+limit/32))
 	return pause, room
+}
+
+// trueSince returns when a condition became true, or zero if it is false. previous is the last result.
+func trueSince(condition bool, previous time.Time) time.Time {
+	if !condition {
+		return time.Time{}
+	}
+	return cmp.Or(previous, time.Now())
+}
+
+// aboutToBeDropped returns the bytes of the queues among accounts that have to shrink. A queue is
+// dropped only at its next packet, so it has a tick before others give way for it. l.mu is held.
+func (l *Ledger) aboutToBeDropped(shrinking []*Account) (size int64) {
+	if !l.overSince.IsZero() && time.Since(l.overSince) >= tickInterval {
+		return 0
+	}
+	for _, a := range shrinking {
+		if a.use == Queues {
+			size += a.Size()
+		}
+	}
+	return size
 }
 
 func byLoad(a, b entry) int { return cmp.Compare(a.load, b.load) }

@@ -47,6 +47,12 @@ func (o Owner) group(kind groupKind) (g group, known bool) {
 	return g, g.name != "" || g.subnet.IsValid()
 }
 
+// Payer returns the credential under which another node charges its copy of the owner's media.
+func (o Owner) Payer() string {
+	g, _ := o.group(byCredential)
+	return g.name
+}
+
 // caller stands for the accounts that are in all of some groups. No single group identifies a
 // caller: a load balancer hides addresses, an audience shares a token, and a guest chooses its identity.
 type caller struct {

@@ -31,6 +31,7 @@ const (
 	Packets                // the retransmission rings and keyframe caches of tracks
 	Queues                 // media that waits for an output
 	HLS                    // windows and caches
+	Events                 // room logs, participants, and events on their way to clients
 	Processes              // the resident memory of child processes; all other uses are heap
 	uses
 )
@@ -40,7 +41,7 @@ func (u Use) isAdmitted() bool { return u != HTTP && u != Connections }
 
 // String returns the use's name in metrics.
 func (u Use) String() string {
-	return [uses]string{"http", "connections", "sessions", "frames", "packets", "queues", "hls", "processes"}[u]
+	return [uses]string{"http", "connections", "sessions", "frames", "packets", "queues", "hls", "events", "processes"}[u]
 }
 
 // Owner says who is charged. Empty fields are unknown.
@@ -81,6 +82,7 @@ type Ledger struct {
 	ranked    time.Time        // when largest was found
 	uncrowded map[string]int64 // and for Queues too, when the load was last below crowdedAt; nil unless memory is short
 	fullSince time.Time        // when admitted work began to exceed the limit; zero while it does not
+	overSince time.Time        // the same for the whole load
 	refused   uint64
 	ended     uint64
 }

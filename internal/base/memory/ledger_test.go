@@ -188,6 +188,26 @@ func TestAudienceDoesNotEndTheLargestCallersSessions(t *testing.T) {
 	}
 }
 
+// A queue is dropped only at its next packet, or never if its track is idle.
+func TestHTTPWaitsForQueuesToBeDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLedger(t, nil)
+		requests := l.Open(Owner{}, HTTP)
+		requests.Set(30 * mib)
+		for range 20 {
+			hold(l, owner(1, "", "", "public"), Queues, 4*mib)
+		}
+		settle()
+		if got := requests.Allowance(); got != unlimited {
+			t.Errorf("got an allowance of %d bytes for HTTP before the queues had time to shrink", got)
+		}
+		time.Sleep(tickInterval)
+		if requests.Allowance() == unlimited {
+			t.Error("HTTP does not give way although the queues have stayed")
+		}
+	})
+}
+
 func TestUnadmittedClientsEndNoSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLedger(t, nil)
