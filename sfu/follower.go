@@ -99,6 +99,7 @@ type Offer struct {
 	Video                   bool     // the publisher announced video
 	AudioCodec, VideoCodec  string   // see ClaimConfig
 	Path                    []string // see Relayed; empty for a local publisher
+	Payer                   string   // see Relayed
 	Tracks                  []*Track // audio first, then the video layers, best first, then the derived ones
 	Demand                  Demand   // of the viewers here and on the nodes that follow the room
 }
@@ -118,7 +119,7 @@ func (f *Follower) Offers() []Offer {
 		o := Offer{
 			Publication: name, Session: c.cfg.Session, Identity: c.cfg.Identity, Name: c.cfg.Name,
 			Live: c.live(), Since: c.startTime(), Muted: r.muted[name], Video: c.cfg.Video, Demand: f.demandOn(p),
-			AudioCodec: c.cfg.AudioCodec, VideoCodec: c.cfg.VideoCodec,
+			AudioCodec: c.cfg.AudioCodec, VideoCodec: c.cfg.VideoCodec, Payer: c.payer(),
 		}
 		if c.relayed != nil {
 			o.Path = c.relayed.Path // copy-on-write

@@ -15,6 +15,7 @@ import (
 type Relayed struct {
 	Path  []string  // the nodes traversed, starting with the publisher's
 	Since time.Time // when the publication started on the publisher's node
+	Payer string    // from the Offer; an opaque key of the caller that is charged for the memory
 }
 
 // startTimeTolerance is how much later a publisher must have started than another to
@@ -96,7 +97,7 @@ func (c *Claim) Reroute(path []string) {
 	if c.relayed == nil || slices.Equal(c.relayed.Path, path) {
 		return
 	}
-	c.relayed = &Relayed{Path: slices.Clone(path), Since: c.relayed.Since}
+	c.relayed = &Relayed{Path: slices.Clone(path), Since: c.relayed.Since, Payer: c.relayed.Payer}
 	r.notifyFollowers()
 }
 

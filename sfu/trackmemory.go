@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
@@ -24,13 +25,23 @@ func packetSize(p *egress.Packet) int {
 	return storedOverhead + len(p.Payload)
 }
 
-// openAccount starts to charge the track to its publisher, or to its room if the publisher is not
-// a session of this node.
+// payer returns the publisher's Relayed.Payer, or "" if it is unknown.
+func (c *Claim) payer() string {
+	switch {
+	case c.cfg.Memory != nil:
+		return c.cfg.Memory.Owner().Payer()
+	case c.cfg.Relayed != nil:
+		return c.cfg.Relayed.Payer
+	}
+	return ""
+}
+
+// openAccount starts to charge the track to its publisher, or to its room if the publisher is unknown.
 func (t *Track) openAccount() {
 	if c := t.claim; c.cfg.Memory != nil {
 		t.account = c.cfg.Memory.Part(memory.Packets)
 	} else {
-		t.account = t.rooms().cfg.Memory.Open(memory.Owner{Room: c.room.name}, memory.Packets)
+		t.account = t.rooms().cfg.Memory.Open(memory.Owner{Holder: fairshare.Holder{Credential: c.payer()}, Room: c.room.name}, memory.Packets)
 	}
 	t.account.Set(trackOverhead)
 }

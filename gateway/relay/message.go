@@ -117,6 +117,7 @@ type publication struct {
 	HasVideo   bool     `json:"video,omitempty"`       // the publisher announced video
 	AudioCodec string   `json:"audio_codec,omitempty"` // see sfu.ClaimConfig; older nodes send neither
 	VideoCodec string   `json:"video_codec,omitempty"`
+	Payer      string   `json:"payer,omitempty"` // see sfu.Relayed; older nodes send none
 	Path       []string `json:"path"`
 	Tracks     []track  `json:"tracks,omitempty"`
 

@@ -142,7 +142,7 @@ func (p *Pull) startMirror(o *publication) *mirror {
 	m := &mirror{session: o.Session, tracks: make(map[string]*localTrack)}
 	c, err := p.relay.cfg.Rooms.Publish(p.room, o.Name, sfu.ClaimConfig{
 		Session: o.Session, Identity: o.Identity, Name: o.Title, Video: o.HasVideo, AudioCodec: o.AudioCodec, VideoCodec: o.VideoCodec,
-		Relayed: &sfu.Relayed{Path: slices.Clone(o.Path), Since: o.since},
+		Relayed: &sfu.Relayed{Path: slices.Clone(o.Path), Since: o.since, Payer: o.Payer},
 		Ended:   func(reason sfu.EndReason) { p.claimEnded(o.Name, m, reason) },
 	})
 	if err == nil {
