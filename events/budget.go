@@ -81,9 +81,8 @@ func (b *budget) victim() (log *roomLog) {
 func (h *Hub) reclaimBytes() {
 	for l := h.unknown.victim(); l != nil; l = h.unknown.victim() {
 		l.mu.Lock()
-		if l.charge != nil { // a listener that needs the events gets a snapshot
-			l.ring, l.snapshot = ring{maxEvents: l.ring.maxEvents, maxBytes: l.ring.maxBytes}, nil
-			l.state.trimMessages(0, 0)
+		if l.charge != nil {
+			l.trim(0)
 		}
 		l.unlock()
 	}
@@ -144,10 +143,7 @@ func (b *budget) update(l *roomLog) {
 	if l.charge == nil {
 		return
 	}
-	size := l.ring.bytes + l.state.bytes
-	if l.snapshot != nil {
-		size += len(l.snapshot.text)
-	}
+	size := l.bufferedBytes()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.bytes += size - l.charge.bytes

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/dispatch"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // Errors returned by Hub.
@@ -43,6 +44,9 @@ type Config struct {
 	// Sink, if not nil, receives every event, one at a time and in each room's order.
 	// Publish may call it, so it must not block.
 	Sink func(Event)
+
+	// Memory is set by the node. Its type is internal, so other programs leave it nil.
+	Memory *memory.Ledger
 }
 
 // DefaultHistory is the number of messages that a room keeps by default.
@@ -72,6 +76,7 @@ type Hub struct {
 
 	events, messages, snapshots, missed, refused atomic.Uint64
 	listeners                                    atomic.Int64
+	logBytes                                     atomic.Int64 // that the logs have charged to Config.Memory
 
 	mu            sync.Mutex // guards the fields below
 	logs          map[string]*roomLog

@@ -1,6 +1,10 @@
 package events
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+)
 
 // Limits of an inbox.
 const (
@@ -10,8 +14,9 @@ const (
 
 // inbox holds the transient events that one client has not received yet.
 type inbox struct {
-	queue []queued
-	bytes int
+	queue   []queued
+	bytes   int
+	account *memory.Account // nil unless it is a participant's; others get only notices, which are shared
 }
 
 // queued is a transient event in an inbox.
@@ -31,6 +36,7 @@ func (b *inbox) put(q queued) bool {
 	}
 	b.queue = append(b.queue, q)
 	b.bytes += len(q.frame.text)
+	b.account.Add(int64(len(q.frame.text)))
 	return true
 }
 
@@ -40,6 +46,7 @@ func (b *inbox) remove(selected func(queued) bool) {
 			return false
 		}
 		b.bytes -= len(q.frame.text)
+		b.account.Add(-int64(len(q.frame.text)))
 		return true
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
@@ -17,6 +18,7 @@ type Listener struct {
 	needsSnapshot bool
 	seq           uint64 // of the last event returned by Take
 	once          sync.Once
+	holder        fairshare.Holder
 
 	participant string    // its id, or ""
 	expires     time.Time // see Join
@@ -35,6 +37,9 @@ type ListenOptions struct {
 	Transient bool   // it receives notices; implied by Join
 	Moderator bool   // it receives the notices for moderators
 	Join      *Join  // it belongs to a participant
+
+	// Holder is set by the node. Its type is internal, so other programs leave it zero.
+	Holder fairshare.Holder
 }
 
 // Batch holds the events that a listener should send next.
@@ -52,8 +57,12 @@ type Batch struct {
 	dismissed bool // the participant has left, or has opened another stream
 }
 
-// maxBatch is the most events in a Batch.
-const maxBatch = 256
+// Limits of the logged events in a Batch, which a client that does not read keeps in memory. A
+// single event may be larger.
+const (
+	maxBatch      = 256
+	maxBatchBytes = 32 << 10
+)
 
 // Listen returns a listener, which the caller must close. lastID is the ID or the
 // sequence number of the last event that the client received, and the listener resumes
@@ -86,7 +95,7 @@ func (h *Hub) ListenWith(room string, o ListenOptions) (*Listener, error) {
 		return nil, ErrClosed
 	}
 	seq, ok := l.parseLastID(o.LastID)
-	listener := &Listener{log: l, needsSnapshot: !ok, seq: seq, moderator: o.Moderator}
+	listener := &Listener{log: l, needsSnapshot: !ok, seq: seq, moderator: o.Moderator, holder: o.Holder}
 	if o.Join != nil {
 		if err := l.join(listener, *o.Join, created); err != nil {
 			h.wg.Done()
@@ -161,17 +170,43 @@ func (l *Listener) setAbort(f func()) {
 // Closing returns a channel that is closed when the hub is closed.
 func (l *Listener) Closing() <-chan struct{} { return l.log.hub.closing }
 
-// Take returns the events since the previous call, or a snapshot. It does not block.
+// Take returns the events since the previous call, or a snapshot. It does not wait for events.
 func (l *Listener) Take() (Batch, error) {
+	if b, ok := l.takeBuffered(); ok {
+		return b, nil
+	}
+	return l.takeSnapshot()
+}
+
+// takeBuffered returns false if the listener needs a snapshot.
+func (l *Listener) takeBuffered() (Batch, bool) {
+	if l.needsSnapshot {
+		return Batch{}, false
+	}
 	log := l.log
 	log.mu.Lock()
-	if !l.needsSnapshot {
-		frames, all := log.ring.from(l.seq, log.seq, maxBatch)
-		if all {
-			defer log.mu.Unlock()
-			return l.advance(frames), nil
+	defer log.mu.Unlock()
+	frames, all := log.ring.from(l.seq, log.seq, maxBatch)
+	if !all {
+		return Batch{}, false
+	}
+	size := 0
+	for i, f := range frames {
+		size += len(f.text)
+		if i > 0 && size > maxBatchBytes {
+			frames = slices.Delete(frames, i, len(frames))
+			break
 		}
 	}
+	return l.advance(frames), true
+}
+
+func (l *Listener) takeSnapshot() (Batch, error) {
+	log := l.log
+	// Encoding takes several times a snapshot's size, so listeners that arrive together take turns.
+	log.encoding.Lock()
+	defer log.encoding.Unlock()
+	log.mu.Lock()
 	if l.lastSeq > 0 { // a snapshot would show the room after the participant left
 		log.mu.Unlock()
 		return Batch{dismissed: true}, nil
@@ -201,6 +236,7 @@ func (l *Listener) Take() (Batch, error) {
 	defer log.mu.Unlock()
 	if missed == 0 && version == log.keptVersion && (log.snapshot == nil || log.snapshot.seq < seq) {
 		log.snapshot = f
+		log.updateAccount()
 	}
 	return l.advance([]*frame{f}), nil
 }

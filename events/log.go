@@ -10,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // roomLog is the log of one lifetime of a room.
@@ -18,6 +20,8 @@ type roomLog struct {
 	hub  *Hub
 	room string
 	life string // distinguishes this log from those of other rooms with the same name
+
+	encoding sync.Mutex // held while a snapshot is made; acquired before mu
 
 	mu        sync.Mutex // guards the fields below
 	gone      bool       // removed from the Hub; callers must look the room up again
@@ -36,6 +40,10 @@ type roomLog struct {
 	charge    *charge // nil unless the log counts against Hub.unknown
 	origin    string  // see Event.Origin
 
+	account *memory.Account       // nil while the log is small
+	writer  fairshare.Holder      // pays for account
+	writes  map[any]*pendingWrite // see chargeWrite
+
 	members     map[string]*member     // by participant id
 	transient   map[*Listener]struct{} // the listeners that receive notices
 	kept        map[string]kept        // by Notice.Field
@@ -48,12 +56,14 @@ func newRoomLog(h *Hub, room string) *roomLog {
 		hub: h, room: room, life: strings.ToLower(rand.Text()[:8]), active: time.Now(),
 		ring:    ring{maxEvents: h.cfg.MaxEvents, maxBytes: h.cfg.MaxBytes},
 		members: map[string]*member{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
+		writer: fairshare.Holder{Credential: unknownWriter}, writes: map[any]*pendingWrite{},
 	}
 }
 
 // unlock unlocks the log, passes its new events to the sink and calls the observers.
 func (l *roomLog) unlock() {
 	l.hub.unknown.update(l)
+	l.updateAccount()
 	observed := l.observed
 	l.observed = false
 	l.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
@@ -43,6 +44,8 @@ type Draft struct {
 	// key of the form "address\nperson" also counts against limits of the address, because one
 	// client can claim any number of identities.
 	Sender string `json:"-"`
+	// Holder is set by the node. Its type is internal, so other programs leave it zero.
+	Holder fairshare.Holder `json:"-"`
 }
 
 // DraftError describes why a message is invalid.
@@ -121,7 +124,9 @@ func (h *Hub) Send(room string, d Draft) (Event, error) {
 			return ErrNotParticipant
 		case !l.senders.allow(d.Sender, time.Now()):
 			return ErrTooManyMessages
-		case created || l.state.occupied():
+		}
+		l.setWriter(d.Holder)
+		if created || l.state.occupied() {
 			return nil
 		}
 		return h.unknown.reserve(l, d.Sender, true)

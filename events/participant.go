@@ -123,6 +123,7 @@ func (l *roomLog) join(listener *Listener, j Join, created bool) error {
 		if err := l.admitChange(j.Sender, created); err != nil {
 			return err
 		}
+		l.setWriter(listener.holder)
 		if err := l.putParticipant(t, p); err != nil {
 			return err
 		}
@@ -130,6 +131,7 @@ func (l *roomLog) join(listener *Listener, j Join, created bool) error {
 	m := l.members[p.Participant]
 	l.dismiss(m) // the client has given up its previous stream
 	m.Credential, m.listener = j.Credential, listener
+	l.chargeMember(p.Participant, listener.holder)
 	listener.participant, listener.expires, listener.welcome, listener.inbox = p.Participant, j.Expires, welcome, &m.inbox
 	return nil
 }
@@ -175,6 +177,7 @@ func (l *roomLog) trackMember(t Type, id string) {
 		l.members[id] = &member{leaveBy: time.Now().Add(moveGrace), signals: rate.NewLimiter(signalRate, signalBurst)}
 	case ParticipantLeft:
 		l.dismiss(l.members[id])
+		l.members[id].inbox.account.Close()
 		delete(l.members, id)
 	default:
 	}

@@ -17,6 +17,33 @@ type pump struct {
 	send      func([]*frame) bool
 	reply     func([]byte) bool
 	keepalive func() bool
+
+	abort func() // makes a blocked send fail
+}
+
+// write sends a batch's frames, and charges those that the log does not hold meanwhile. It returns
+// false if the client is unreachable or has to give way.
+func (p *pump) write(frames []*frame) bool {
+	var snapshot *frame
+	var snapshotBytes, transientBytes int
+	for _, f := range frames {
+		if f.kind == Snapshot {
+			snapshot, snapshotBytes = f, len(f.text)
+		} else if f.seq == 0 {
+			transientBytes += len(f.text)
+		}
+	}
+	releaseSnapshot, err := p.listener.chargeWrite(snapshot, snapshotBytes, p.abort)
+	if err != nil {
+		return false
+	}
+	defer releaseSnapshot()
+	releaseTransient, err := p.listener.chargeWrite(p, transientBytes, p.abort)
+	if err != nil {
+		return false
+	}
+	defer releaseTransient()
+	return p.send(frames)
 }
 
 // endReason is the reason why a pump stopped.
@@ -41,7 +68,7 @@ func (p *pump) run() endReason {
 	}
 	for more := reason == endClosed || reason == endExpired && l.isDismissed(); more; {
 		batch, err := p.listener.Take()
-		if err != nil || len(batch.frames) > 0 && !p.send(batch.frames) {
+		if err != nil || len(batch.frames) > 0 && !p.write(batch.frames) {
 			return endLost
 		}
 		if batch.Ended {
@@ -58,7 +85,7 @@ func (p *pump) follow() endReason {
 	defer idle.Stop()
 	pause := time.NewTimer(time.Hour)
 	defer pause.Stop()
-	var sentAt time.Time
+	var nextWrite time.Time
 	for {
 		batch, err := p.listener.Take()
 		if err != nil {
@@ -66,10 +93,13 @@ func (p *pump) follow() endReason {
 		}
 		if len(batch.frames) > 0 {
 			idle.Reset(eventstream.KeepaliveInterval)
-			if !p.send(batch.frames) {
+			if !p.write(batch.frames) {
 				return endLost
 			}
-			sentAt = time.Now()
+			nextWrite = time.Now().Add(minWriteInterval)
+			if batch.More == nil {
+				nextWrite = time.Now().Add(backlogInterval)
+			}
 		}
 		if batch.Ended {
 			return endRoom
@@ -87,7 +117,7 @@ func (p *pump) follow() endReason {
 		}
 		// Wait out the write interval only when there is something to send. Most events
 		// arrive alone, and then no timer has to fire.
-		if gap := time.Until(sentAt.Add(minWriteInterval)); gap > 0 {
+		if gap := time.Until(nextWrite); gap > 0 {
 			pause.Reset(gap)
 			if reason, ok := wait(p, pause.C, nil, idle.C); !ok {
 				return reason

@@ -104,5 +104,8 @@ func (s *senderLimiter) evictIdle(now time.Time) bool {
 			delete(s.each, sender)
 		}
 	}
+	if len(s.each) == 0 {
+		s.each = nil // an empty map keeps its memory
+	}
 	return len(s.each) < maxSenders
 }

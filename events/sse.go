@@ -15,6 +15,8 @@ const (
 	// arrive faster share a write, so a room with a thousand messages per second costs
 	// each client at most a hundred writes.
 	minWriteInterval = 10 * time.Millisecond
+	// backlogInterval replaces minWriteInterval while the events do not fit into one batch.
+	backlogInterval = time.Millisecond
 )
 
 // WriteSSEHeader writes the header of an event stream response.
@@ -30,6 +32,7 @@ func ServeSSE(w http.ResponseWriter, r *http.Request, l *Listener, over <-chan s
 	p := pump{
 		listener: l, gone: r.Context().Done(), expired: over,
 		keepalive: func() bool { return eventstream.Keepalive(w) },
+		abort:     func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0)) }, // fails only if w has no deadlines
 		send: func(frames []*frame) bool {
 			texts := make([][]byte, len(frames))
 			for i, f := range frames {

@@ -80,7 +80,7 @@ func ServeWebSocket(w http.ResponseWriter, r *http.Request, l *Listener, s Socke
 		}
 	})
 	p := pump{
-		listener: l, gone: ctx.Done(), expired: s.Over, replies: c.replies,
+		listener: l, gone: ctx.Done(), expired: s.Over, replies: c.replies, abort: cancel,
 		send: func(frames []*frame) bool {
 			texts := make([][]byte, len(frames))
 			for i, f := range frames {

@@ -48,7 +48,7 @@ func openCompose(g *Gateway) (feature, error) {
 // openDataChannels lets the data channels of sessions carry their room's messages.
 func openDataChannels(g *Gateway) (feature, error) {
 	channels := datachannel.New(datachannel.Config{
-		Node: g.node, RPC: g.rpc, RoomLog: g.roomLog, Access: g.access, Log: g.log,
+		Node: g.node, RPC: g.rpc, RoomLog: g.roomLog, Access: g.access, Memory: g.memory, Log: g.log,
 		Problem: func(err error) any { return api.DocumentOf(err) },
 	})
 	g.media.Sessions.SetDataHandler(channels)

@@ -123,6 +123,7 @@ func (h *Events) listenOptions(r *api.Request) (o events.ListenOptions, err erro
 	// A browser that reconnects repeats the original URL, so the header is newer.
 	o.LastID = cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("last_event_id"))
 	o.Moderator = r.Caller.Allows(r.Room(), auth.Moderate)
+	o.Holder = r.Caller.Holder(r.Room(), r.Subnet())
 	switch query.Get("transient") {
 	case "true":
 		o.Transient = true
@@ -164,6 +165,7 @@ func (h *Events) send(r *api.Request, d events.Draft) (e events.Event, err error
 		return e, err
 	}
 	d.Identity, d.Name, d.Claimed, d.Sender = r.Caller.Identity, r.Caller.Name, r.Caller.Claimed, senderOf(r)
+	d.Holder = r.Caller.Holder(r.Room(), r.Subnet())
 	return h.Hub.Send(r.Room(), d)
 }
 

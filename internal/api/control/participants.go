@@ -76,14 +76,13 @@ func (h *Events) listen(r *api.Request, o events.ListenOptions) (listener *event
 		return listener, func() {}, err
 	}
 	const maxAttempts = 16 // another caller may take the free place first
-	holder := r.Caller.Holder(room, r.Subnet())
-	for i := 0; i < maxAttempts && errors.Is(err, events.ErrTooManyParticipants) && h.freePlace(room, holder); i++ {
+	for i := 0; i < maxAttempts && errors.Is(err, events.ErrTooManyParticipants) && h.freePlace(room, o.Holder); i++ {
 		listener, err = h.Hub.ListenWith(room, o)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return listener, h.Access.Roster.Hold(room, o.Join.Participant.Participant, r.Caller, holder), nil
+	return listener, h.Access.Roster.Hold(room, o.Join.Participant.Participant, r.Caller, o.Holder), nil
 }
 
 func (h *Events) freePlace(room string, newcomer fairshare.Holder) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
 // Limits of a feed. They hold twice the largest burst that a room accepts.
@@ -21,9 +22,10 @@ const (
 
 // feed is this node's copy of a room's latest messages. It never waits for a reader.
 type feed struct {
-	room  string
-	users int    // guarded by Service.mu
-	stop  func() // ends the goroutine that calls add
+	room    string
+	account *memory.Account
+	users   int    // guarded by Service.mu
+	stop    func() // ends the goroutine that calls add
 
 	mu       sync.Mutex        // guards the fields below
 	messages []json.RawMessage // encoded events, oldest first
@@ -37,7 +39,15 @@ type feed struct {
 	changed      chan struct{} // closed and replaced by add
 }
 
-func newFeed(room string) *feed { return &feed{room: room, changed: make(chan struct{})} }
+func newFeed(room string, account *memory.Account) *feed {
+	f := &feed{room: room, account: account, changed: make(chan struct{})}
+	account.OnShrink(func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.trim()
+	})
+	return f
+}
 
 // add appends a batch from the room's log.
 func (f *feed) add(b events.MessageBatch) {
@@ -58,12 +68,19 @@ func (f *feed) add(b events.MessageBatch) {
 func (f *feed) push(text json.RawMessage) {
 	f.messages = append(f.messages, text)
 	f.bytes += len(text)
-	for len(f.messages) > maxMessages || f.bytes > maxBytes {
+	f.trim()
+}
+
+// trim applies the limits, and charges what remains.
+func (f *feed) trim() {
+	limit := int(min(maxBytes, max(f.account.Allowance(), maxBatchBytes)))
+	for len(f.messages) > maxMessages || f.bytes > limit {
 		f.bytes -= len(f.messages[0])
 		f.messages[0] = nil
 		f.messages = f.messages[1:]
 		f.first++
 	}
+	f.account.Set(int64(f.bytes))
 }
 
 // end returns the position after the last message.

@@ -5,8 +5,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 // numbered returns the messages from first to last, which consist of their numbers.
@@ -33,7 +36,7 @@ func wantTake(t *testing.T, r *reader, want string) {
 }
 
 func TestReadersStartWithTheHistory(t *testing.T) {
-	f := newFeed("demo")
+	f := newFeed("demo", nil)
 	early := &reader{feed: f, history: 2}
 	wantTake(t, early, "")
 	f.add(events.MessageBatch{Fresh: true, Messages: numbered(1, 2)})
@@ -52,7 +55,7 @@ func TestReadersStartWithTheHistory(t *testing.T) {
 }
 
 func TestSlowReaderSkipsToTheHistory(t *testing.T) {
-	f := newFeed("demo")
+	f := newFeed("demo", nil)
 	f.add(events.MessageBatch{Fresh: true})
 	slow := &reader{feed: f, history: 2}
 	wantTake(t, slow, "")
@@ -67,4 +70,22 @@ func TestSlowReaderSkipsToTheHistory(t *testing.T) {
 	if batch, _ := (&reader{feed: f, history: 50}).take(); len(batch) != 4 {
 		t.Errorf("got %d messages, want the 4 that reach %d bytes", len(batch), maxBatchBytes)
 	}
+}
+
+func TestFeedGivesWayWhenMemoryIsShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ledger := testledger.Start(t, testledger.Small)
+		f := newFeed("demo", ledger.Open(memory.Owner{Room: "demo"}, memory.Events))
+		for range 100 {
+			f.add(events.MessageBatch{Messages: []json.RawMessage{make([]byte, 16<<10)}})
+		}
+		if got := f.account.Size(); got != maxBytes {
+			t.Errorf("got a charge of %d bytes for a full feed, want %d", got, maxBytes)
+		}
+		testledger.Fill(t, ledger, "demo")
+		synctest.Wait()
+		if got := f.account.Size(); got != maxBatchBytes {
+			t.Errorf("got %d bytes while memory is short, want %d", got, maxBatchBytes)
+		}
+	})
 }

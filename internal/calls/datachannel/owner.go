@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -45,6 +46,8 @@ type sendRequest struct {
 	Name     string       `json:"name"`
 	Claimed  bool         `json:"claimed"`
 	Sender   string       `json:"sender"`
+
+	Holder fairshare.Holder `json:"holder"` // older nodes send none
 }
 
 // sendResponse has one of its fields.
@@ -157,6 +160,7 @@ func (o *owner) sendLocal(ctx context.Context, r sendRequest) (events.Event, err
 	}
 	d := r.Draft
 	d.Body, d.Identity, d.Name, d.Claimed, d.Sender = r.Body, r.Identity, r.Name, r.Claimed, r.Sender
+	d.Holder = r.Holder
 	return o.roomLog.Hub.Send(r.Room, d)
 }
 

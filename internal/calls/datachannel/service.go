@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
@@ -37,6 +38,7 @@ type Config struct {
 	RPC     *noderpc.RPC
 	RoomLog *roomlog.Log
 	Access  *access.Authority
+	Memory  *memory.Ledger
 	// Problem converts an error to the JSON object that a client receives.
 	Problem func(error) any
 	Log     *slog.Logger
@@ -46,6 +48,7 @@ type Config struct {
 type Service struct {
 	owner   *owner
 	access  *access.Authority
+	memory  *memory.Ledger
 	history func(room string) int
 
 	mu       sync.Mutex // guards the fields below and feed.users
@@ -55,7 +58,7 @@ type Service struct {
 
 // New returns a Service and registers its RPC handlers.
 func New(cfg Config) *Service {
-	return &Service{owner: newOwner(cfg), access: cfg.Access, history: cfg.RoomLog.HistorySize, feeds: map[string]*feed{}}
+	return &Service{owner: newOwner(cfg), access: cfg.Access, memory: cfg.Memory, history: cfg.RoomLog.HistorySize, feeds: map[string]*feed{}}
 }
 
 // AcceptsData implements session.DataHandler. A client that may publish or play with a token may
@@ -64,7 +67,7 @@ func (*Service) AcceptsData(p session.DataPeer) bool { return !access.AdmissionO
 
 // ServeData implements session.DataHandler.
 func (s *Service) ServeData(p session.DataPeer, c session.DataChannel) {
-	f := s.acquire(p.Labels.Room)
+	f := s.acquire(p.Labels.Room, memory.AccountOf(p.Labels.Value).Owner())
 	defer s.release(f)
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // a channel belongs to no request
 	var wg sync.WaitGroup
@@ -151,22 +154,27 @@ func (s *Service) send(ctx context.Context, p session.DataPeer, d events.Draft) 
 	body := d.Body
 	d.Body = nil
 	return s.owner.send(ctx, sendRequest{
-		Room: p.Labels.Room, Draft: d, Body: body,
+		Room: p.Labels.Room, Draft: d, Body: body, Holder: memory.AccountOf(p.Labels.Value).Owner().Holder,
 		Identity: caller.Identity, Name: caller.Name, Claimed: caller.Claimed, Sender: caller.Sender(ratelimit.Subnet(p.Remote)),
 	})
 }
 
-// acquire returns the feed of a room, and starts it for the room's first channel.
-func (s *Service) acquire(room string) *feed {
+// acquire returns the feed of a room, and starts it for the room's first channel, whose caller
+// pays for it.
+func (s *Service) acquire(room string, payer memory.Owner) *feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.feeds[room]
 	if f == nil || f.hasEnded() { // the channels of an ended room are about to close
-		f = newFeed(room)
+		f = newFeed(room, s.memory.Open(payer, memory.Events))
 		ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // it is shared by channels
 		var wg sync.WaitGroup
 		wg.Go(func() { s.owner.follow(ctx, room, f.add) })
-		f.stop = func() { cancel(); wg.Wait() }
+		f.stop = func() {
+			cancel()
+			wg.Wait()
+			f.account.Close()
+		}
 		s.feeds[room] = f
 	}
 	f.users++

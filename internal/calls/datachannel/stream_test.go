@@ -33,7 +33,7 @@ func TestMessageOvertakesLog(t *testing.T) {
 // overtake moves a room and returns what a channel receives.
 func overtake(t *testing.T, logArrives bool) string {
 	t.Helper()
-	from, to, f := events.NewHub(events.Config{}), events.NewHub(events.Config{}), newFeed("demo")
+	from, to, f := events.NewHub(events.Config{}), events.NewHub(events.Config{}), newFeed("demo", nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	send := func(h *events.Hub, text string) {

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -26,8 +27,9 @@ type Config struct {
 	RPC     *noderpc.RPC
 	BaseURL string
 	// Sink receives each event that enters a log on this node. It must not block.
-	Sink func(events.Event)
-	Log  *slog.Logger
+	Sink   func(events.Event)
+	Log    *slog.Logger
+	Memory *memory.Ledger
 }
 
 // Log holds the logs of this node's rooms, and the events on their way to other
@@ -46,7 +48,7 @@ type Log struct {
 // New returns a Log and registers its RPC handlers.
 func New(cfg Config) *Log {
 	l := &Log{node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, log: cfg.Log}
-	l.Hub = events.NewHub(events.Config{Log: cfg.Log, History: l.HistorySize, Keep: l.isRegistered, Sink: cfg.Sink})
+	l.Hub = events.NewHub(events.Config{Log: cfg.Log, History: l.HistorySize, Keep: l.isRegistered, Sink: cfg.Sink, Memory: cfg.Memory})
 	l.queue = newQueue(l, cfg.Log)
 	noderpc.Handle(cfg.RPC, pathEvents, l.receive)
 	noderpc.Handle(cfg.RPC, pathLog, l.moveIn)
