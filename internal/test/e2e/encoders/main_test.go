@@ -16,7 +16,10 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The reader of gosrt's client, which only the tests use, blocks for good if it ends after Close.
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/datarhei/gosrt.Dial.func1"))
+}
 
 // show has a flash and a beep in the middle of each second.
 const show = "-re -f lavfi -i testsrc2=s=320x180:r=30,drawbox=c=white:t=fill:enable='between(mod(n,30),15,17)' " +
