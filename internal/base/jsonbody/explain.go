@@ -14,6 +14,10 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
+// maxExplained limits the members of an object that are checked one by one, which is slow. No
+// request has as many fields.
+const maxExplained = 128
+
 // explain finds the first value in a well-formed object that does not fit v.
 // The errors of encoding/json name Go types, and often not the field.
 func explain(body []byte, v any, strict bool) error {
@@ -34,7 +38,8 @@ func fits(t reflect.Type, value []byte, strict bool) bool {
 func checkMembers(prefix string, t reflect.Type, object []byte, strict bool) error {
 	names, fields := fieldsOf(t)
 	dec := json.NewDecoder(bytes.NewReader(object))
-	for _, err := dec.Token(); err == nil && dec.More(); {
+	_, err := dec.Token()
+	for checked := 0; err == nil && dec.More() && checked < maxExplained; checked++ {
 		key, _ := dec.Token() // a failure repeats in Decode
 		var value json.RawMessage
 		if err = dec.Decode(&value); err != nil {

@@ -92,6 +92,8 @@ func Decode(body []byte, v any) error { return decode(body, v, true) }
 func DecodeKnown(body []byte, v any) error { return decode(body, v, false) }
 
 func decode(body []byte, v any, strict bool) error {
+	done := takeTurn(body)
+	defer done()
 	body, err := Normalize(body)
 	if err != nil {
 		return err

@@ -26,6 +26,8 @@ var (
 // client to others goes through it, or that value could make a whole list unreadable for
 // them. Errors are [*Error].
 func Portable(field string, value []byte) ([]byte, error) {
+	done := takeTurn(value)
+	defer done()
 	if !utf8.Valid(value) {
 		return nil, errorf("%s is UTF-8", field)
 	}
@@ -60,6 +62,8 @@ func replaceLoneSurrogate(escaped []byte) []byte {
 // ClampNumbers replaces each number outside the range of a 64-bit float with the nearest
 // one inside it, so that [Portable] does not refuse the value.
 func ClampNumbers(value []byte) []byte {
+	done := takeTurn(value)
+	defer done()
 	return stringOrNumber.ReplaceAllFunc(value, func(token []byte) []byte {
 		if n, _ := strconv.ParseFloat(string(token), 64); math.IsInf(n, 0) {
 			return strconv.AppendFloat(nil, math.Copysign(math.MaxFloat64, n), 'g', -1, 64)
