@@ -154,7 +154,7 @@ func TestNamesStayText(t *testing.T) {
 	const name = `x',movie=/etc/hosts[v];%{pts} -y `
 	p := part(name, 0, 1)
 	p.Name, p.Identity, p.RID, p.Tracks[0].Codec = strings.Repeat(name, 50), name, name, name
-	line, err := newTimeline([]recording.Part{p, part("b", 0, 1)})
+	line, err := newTimeline([]recording.Part{p, part("z", 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,5 +273,15 @@ func TestCPUBudget(t *testing.T) {
 				t.Error("the wait outlasted its context")
 			}
 		})
+	}
+}
+
+func TestPartsThatStartTogetherAreInOrderOfName(t *testing.T) {
+	line, err := newTimeline([]recording.Part{{N: 1, Publication: "bob"}, {N: 2, Publication: "ann"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := line.sources[0].Publication; got != "ann" {
+		t.Errorf("got %s first, want ann", got)
 	}
 }

@@ -81,7 +81,10 @@ func newTimeline(parts []recording.Part) (*timeline, error) {
 			t.canvas = image.Pt(1920, 1080)
 		}
 	}
-	slices.SortStableFunc(t.sources, func(a, b *source) int { return cmp.Compare(a.start, b.start) })
+	// Parts that start together are numbered in no particular order.
+	slices.SortStableFunc(t.sources, func(a, b *source) int {
+		return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.Publication, b.Publication))
+	})
 	return t, nil
 }
 
