@@ -53,7 +53,8 @@ func TestE2EMixIsAnOrdinaryPublication(t *testing.T) {
 	n.CreateRoom(t, "", `{"name":"show","hls":true,"transcode":"auto","mix":{"height":180}}`)
 	gatewaytest.PublishClips(t, n.LocalURL()+"/whip/show/camera", gatewaytest.Way{},
 		&recordingtest.Sender{Clip: recordingtest.Video(t, "VP8", recordingtest.Small)}, &recordingtest.Sender{Clip: recordingtest.Tone(t)})
-	n.AwaitMix(t, `{"state":"running"`, `"audio":{"state":"running"`, `"video":{"state":"running"`)
+	n.AwaitMix(t, `{"state":"running","reason":null,"node"`, `"audio":{"state":"running"`, `"video":{"state":"running"`)
+	fixture.WaitPublications(t, n, "show", 2)
 	harness.Request(t, 201, "POST", n.LocalURL()+"/v1/rooms/show/recordings", `{"publication":"mix"}`)
 
 	gatewaytest.Eventually(t, "HLS has the mix and a rung of it", func() bool {
