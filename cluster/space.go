@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -20,10 +21,14 @@ func (n *Node) checkSpaceForRoom(room Room) error {
 	return n.checkSpace("rooms", preallocated/2)
 }
 
-// checkSpaceForUpdate is checkSpace for a room's new settings. Locking a room may use all of the space.
+// checkSpaceForUpdate is checkSpace for a room's new settings. Locking a room may use all of the
+// space, unless the settings, which are written whole, are large.
 func (n *Node) checkSpaceForUpdate(room Room) error {
 	if current, _ := n.Room(room.Name); room.Locked && !current.Locked {
-		return nil
+		const maxSmall = 2 << 10 // bytes
+		if text, err := json.Marshal(room); err == nil && len(text) <= maxSmall {
+			return nil
+		}
 	}
 	return n.checkSpaceForSettings()
 }

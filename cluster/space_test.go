@@ -30,6 +30,14 @@ func TestFullDiskLeavesSpaceForModeration(t *testing.T) {
 			_, err := n.UpdateRoom(t.Context(), Request{}, Room{Name: "demo", PasswordHash: key + pad}, 0)
 			return err
 		},
+		"locks with large settings": func(t *testing.T, n *Node, key string) error {
+			t.Helper()
+			// A missing room is refused only after its command has been logged.
+			if _, err := n.UpdateRoom(t.Context(), Request{}, Room{Name: key, Locked: true, PasswordHash: pad}, 0); !errors.Is(err, ErrNotFound) {
+				return err
+			}
+			return nil
+		},
 		"rooms": func(t *testing.T, n *Node, key string) error {
 			t.Helper()
 			_, err := n.CreateRoom(t.Context(), Request{}, Room{Name: key, PasswordHash: pad})
