@@ -6,7 +6,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/eventstream"
 )
 
 // HTTP/2 pings detect an unreachable node, both during and between requests.
@@ -67,6 +70,8 @@ func (p *Port) newServer() *http.Server {
 			// window.
 			MaxReceiveBufferPerConnection: 4<<20 - 1,
 			MaxReceiveBufferPerStream:     256 << 10,
+			// The sender keeps a buffer of this size for each open request body, such as a WebSocket's.
+			MaxReadFrameSize: 16 << 10,
 		},
 	}
 	s.Protocols.SetHTTP2(!p.id.plain())
@@ -119,13 +124,19 @@ func (p *Port) serve(w http.ResponseWriter, r *http.Request) {
 
 // Transport returns a RoundTripper that sends requests for http://NODE/path to that
 // node over HTTP/2. It calls address for the node's HOST:PORT on every dial. Requests
-// and responses are neither buffered nor modified.
+// and responses are neither buffered nor modified, except for HTTP/2's window of up to
+// 4 MiB. It is 64 KiB for a request that accepts text/event-stream.
 func (p *Port) Transport(address func(node string) (string, error)) http.RoundTripper {
+	return &transport{port: p, http: p.newTransport(address, 4<<20), streams: p.newTransport(address, eventstream.ProxyWindow)}
+}
+
+// newTransport returns a transport that receives at most window bytes of a response that is not read.
+func (p *Port) newTransport(address func(node string) (string, error), window int) *http.Transport {
 	t := &http.Transport{
 		Protocols:          new(http.Protocols),
 		DisableCompression: true,
 		IdleConnTimeout:    idleTimeout,
-		HTTP2:              &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		HTTP2:              &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout, MaxReceiveBufferPerStream: window},
 		DialContext: func(ctx context.Context, _, host string) (net.Conn, error) {
 			node, _, _ := net.SplitHostPort(host) // net/http always passes HOST:PORT
 			return p.dialHTTP(ctx, node, address)
@@ -136,7 +147,7 @@ func (p *Port) Transport(address func(node string) (string, error)) http.RoundTr
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.transports = append(p.transports, t)
-	return &transport{port: p, http: t}
+	return t
 }
 
 func (p *Port) dialHTTP(ctx context.Context, node string, address func(string) (string, error)) (net.Conn, error) {
@@ -157,8 +168,9 @@ func (p *Port) dialHTTP(ctx context.Context, node string, address func(string) (
 }
 
 type transport struct {
-	port *Port
-	http *http.Transport
+	port    *Port
+	http    *http.Transport
+	streams *http.Transport // for event streams, of which a node may forward thousands
 }
 
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -174,7 +186,11 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	// client.
 	r.Header.Set(headerFrom, t.port.id.node)
 	r.Header.Set(headerTo, node)
-	res, err := t.http.RoundTrip(r)
+	next := t.http
+	if slices.Contains(r.Header.Values("Accept"), eventstream.MediaType) {
+		next = t.streams
+	}
+	res, err := next.RoundTrip(r)
 	if err != nil {
 		return nil, fmt.Errorf("request to node %s: %w", node, err)
 	}
@@ -186,4 +202,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // CloseIdleConnections supports [http.Client.CloseIdleConnections].
-func (t *transport) CloseIdleConnections() { t.http.CloseIdleConnections() }
+func (t *transport) CloseIdleConnections() {
+	t.http.CloseIdleConnections()
+	t.streams.CloseIdleConnections()
+}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/sluicemedia/sluice/cluster/link"
@@ -151,6 +152,48 @@ func TestCloseEndsRequests(t *testing.T) {
 			}
 			if _, err := io.ReadAll(res.Body); err == nil {
 				t.Error("the response ended without an error")
+			}
+		})
+	}
+}
+
+// bufferProbe is an empty request body that records the size of the buffer it is read into.
+type bufferProbe chan int
+
+func (p bufferProbe) Read(b []byte) (int, error) {
+	p <- len(b)
+	return 0, io.EOF
+}
+
+func TestEventStreamsHaveSmallBuffers(t *testing.T) {
+	for name, pair := range bothModes {
+		t.Run(name, func(t *testing.T) {
+			const size, chunk = 1 << 20, 16 << 10
+			a, b := pair(t)
+			var written atomic.Int64
+			b.Handle(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, err := io.Copy(io.Discard, r.Body)
+				for ; err == nil && r.URL.Path == "/events" && written.Load() < size; written.Add(chunk) {
+					_, err = w.Write(make([]byte, chunk))
+				}
+			}))
+			transport := a.Transport(at(b))
+			r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://b/events", nil)
+			r.Header.Set("Accept", "text/event-stream")
+			res, err := transport.RoundTrip(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer res.Body.Close()
+			for read := int64(0); read < size; read += chunk {
+				probe := make(bufferProbe, 1)
+				post(t, transport, "http://b/other", probe) // also lets the stream get ahead
+				if ahead, buffer := written.Load()-read, <-probe; ahead > 64<<10 || buffer > chunk {
+					t.Fatalf("got %d unread bytes of the stream and a buffer of %d for a request, want at most 64 and 16 KiB", ahead, buffer)
+				}
+				if _, err := io.CopyN(io.Discard, res.Body, chunk); err != nil {
+					t.Fatal(err)
+				}
 			}
 		})
 	}

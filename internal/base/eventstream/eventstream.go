@@ -8,6 +8,10 @@ import (
 )
 
 const (
+	// MediaType is the Content-Type of an event stream.
+	MediaType = "text/event-stream"
+	// ProxyWindow is how many bytes of a stream a node takes from another for a client that does not read.
+	ProxyWindow = 64 << 10
 	// KeepaliveInterval is the longest time that the caller may leave between writes.
 	KeepaliveInterval = 15 * time.Second
 	// WriteTimeout is how long a client may block a write. Send adds it to
@@ -18,7 +22,7 @@ const (
 // WriteHeader writes the header of an event stream response.
 func WriteHeader(w http.ResponseWriter) {
 	h := w.Header()
-	h.Set("Content-Type", "text/event-stream")
+	h.Set("Content-Type", MediaType)
 	h.Set("Cache-Control", "private, no-store")
 	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 	w.WriteHeader(http.StatusOK)

@@ -1,6 +1,7 @@
 package noderpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +10,13 @@ import (
 	"net/http/httputil"
 	"net/netip"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/eventstream"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -31,6 +34,9 @@ const (
 	// maxHops allows for a node that proxies to a room's former owner, which proxies
 	// to the current one.
 	maxHops = 2
+
+	// responseWindow is how many bytes of a response the transport buffers; see link.Port.Transport.
+	responseWindow = 4 << 20
 )
 
 var errAborted = errors.New("noderpc: the proxied response was cut off")
@@ -105,18 +111,46 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request, node string) (er
 			setHopHeaders(pr.Out.Header, w, r)
 		},
 		ModifyResponse: func(resp *http.Response) error {
+			if err = httpx.ChargeBody(w, bufferedBytes(r, resp)); err != nil {
+				return err
+			}
 			p.rewriteHeaders(resp.Header, w.Header())
 			return nil
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
-			err = fmt.Errorf("%w: %w", ErrUnreachable, cause)
+			err = cmp.Or(err, fmt.Errorf("%w: %w", ErrUnreachable, cause))
 		},
 	}
 	proxy.ServeHTTP(&proxyWriter{w}, r)
 	return err
 }
 
+// isEventStream reports whether a request is for the events of a room or a session.
+func isEventStream(r *http.Request) bool {
+	return events.IsWebSocket(r) || path.Base(r.URL.Path) == "events" || path.Base(path.Dir(r.URL.Path)) == "events"
+}
+
+// bufferedBytes returns how much of the response to r this node holds if the client does not read.
+func bufferedBytes(r *http.Request, resp *http.Response) int {
+	window := responseWindow
+	if isEventStream(r) {
+		window = eventstream.ProxyWindow
+	}
+	switch {
+	case r.Method == http.MethodHead:
+		return 0
+	case resp.ContentLength >= 0:
+		return int(min(resp.ContentLength, int64(window)))
+	case r.Method == http.MethodGet && resp.StatusCode == http.StatusOK:
+		return window
+	}
+	return 0 // an SDP answer or a problem
+}
+
 func setHopHeaders(out http.Header, w http.ResponseWriter, r *http.Request) {
+	if isEventStream(r) {
+		out.Add("Accept", eventstream.MediaType) // selects the small window, whatever the client has sent
+	}
 	out.Set(headerHops, strconv.Itoa(HopOf(r).Count+1))
 	out.Set(headerClient, r.RemoteAddr)
 	out.Set(headerRequest, w.Header().Get("X-Request-Id"))
@@ -128,12 +162,12 @@ func (p *Proxy) rewriteHeaders(remote, local http.Header) {
 	base := remote.Get(headerBase)
 	remote.Del(headerBase)
 	if base != "" && base != p.BaseURL {
-		if path, ok := strings.CutPrefix(remote.Get("Location"), base+"/"); ok {
-			remote.Set("Location", p.BaseURL+"/"+path)
+		if rest, ok := strings.CutPrefix(remote.Get("Location"), base+"/"); ok {
+			remote.Set("Location", p.BaseURL+"/"+rest)
 		}
 		for i, value := range remote["Link"] {
-			if path, ok := strings.CutPrefix(value, "<"+base+"/"); ok {
-				remote["Link"][i] = "<" + p.BaseURL + "/" + path
+			if rest, ok := strings.CutPrefix(value, "<"+base+"/"); ok {
+				remote["Link"][i] = "<" + p.BaseURL + "/" + rest
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package noderpc
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -42,5 +43,52 @@ func TestForwardSurvivesEarlyResponse(t *testing.T) {
 	defer resp.Body.Close()
 	if got, err := io.ReadAll(resp.Body); err != nil || string(got) != `{"a":1}` {
 		t.Errorf("got %q, %v, want the request body", got, err)
+	}
+}
+
+// sizedResponder announces a body of some length, and records the request's Accept header.
+type sizedResponder struct {
+	length int64
+	accept string
+}
+
+func (s *sizedResponder) RoundTrip(r *http.Request) (*http.Response, error) {
+	s.accept = r.Header.Get("Accept")
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, ContentLength: s.length}, nil
+}
+
+var errShort = errors.New("short of memory")
+
+// refusingWriter records a charge and refuses it.
+type refusingWriter struct {
+	http.ResponseWriter
+	size int
+}
+
+func (w *refusingWriter) ChargeBody(size int) error {
+	w.size = size
+	return errShort
+}
+
+func TestForwardChargesWhatItMayBuffer(t *testing.T) {
+	for _, c := range []struct {
+		path, upgrade string
+		length        int64
+		size          int
+		accept        string
+	}{
+		{"/v1/rooms/a/events", "", -1, 64 << 10, "text/event-stream"},
+		{"/v1/rooms/a/events", "websocket", -1, 64 << 10, "text/event-stream"},
+		{"/s/a/events/b", "", -1, 64 << 10, "text/event-stream"},
+		{"/v1/rooms/a/participants", "", 2 << 20, 2 << 20, ""},
+		{"/v1/recordings/a/file", "", 1 << 30, 4 << 20, ""},
+	} {
+		remote, w := &sizedResponder{length: c.length}, &refusingWriter{ResponseWriter: httptest.NewRecorder()}
+		r := httptest.NewRequest(http.MethodGet, c.path, nil)
+		r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {c.upgrade}}
+		err := (&Proxy{Transport: remote, Log: slog.New(slog.DiscardHandler)}).Forward(w, r, "n2")
+		if !errors.Is(err, errShort) || errors.Is(err, ErrUnreachable) || w.size != c.size || remote.accept != c.accept {
+			t.Errorf("%+v: got a charge of %d bytes, Accept %q and %v", c, w.size, remote.accept, err)
+		}
 	}
 }

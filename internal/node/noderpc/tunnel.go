@@ -46,6 +46,9 @@ func (p *Proxy) tunnel(w http.ResponseWriter, r *http.Request, node string) erro
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	defer resp.Body.Close()
+	if err := httpx.ChargeBody(w, bufferedBytes(r, resp)); err != nil {
+		return err
+	}
 	upgraded := resp.Header.Get(headerUpgraded) != ""
 	resp.Header.Del(headerUpgraded)
 	p.rewriteHeaders(resp.Header, w.Header())
