@@ -94,12 +94,23 @@ func WriteCacheableJSON(w http.ResponseWriter, status int, cacheControl string, 
 	if err := ChargeBody(w, len(body)); err != nil {
 		return err
 	}
+	writeParts(w, status, cacheControl, body)
+	return nil
+}
+
+// writeParts responds with the parts of a JSON body.
+func writeParts(w http.ResponseWriter, status int, cacheControl string, parts ...[]byte) {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", cacheControl)
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.Header().Set("Content-Length", strconv.Itoa(size))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // fails only if the client has disconnected
-	return nil
+	for _, part := range parts {
+		_, _ = w.Write(part) // fails only if the client has disconnected
+	}
 }
 
 // Time is a time in the API's JSON format: RFC 3339 in UTC, with milliseconds.

@@ -1,12 +1,17 @@
 package httpx
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
+	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
+	"sync"
 
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
@@ -56,19 +61,66 @@ func WritePageAs[T, V any](w http.ResponseWriter, r *http.Request, items []T, ke
 	if err != nil {
 		return err
 	}
+	if err := ChargeBody(w, len(items)*int(reflect.TypeFor[T]().Size())); err != nil {
+		return err
+	}
 	slices.SortFunc(items, func(a, b T) int { return cmp.Compare(key(a), key(b)) })
 	first, found := slices.BinarySearchFunc(items, after, func(item T, after string) int { return cmp.Compare(key(item), after) })
 	if found {
 		first++
 	}
 	items = items[first:]
-	page := Page[V]{Items: make([]V, 0, min(limit, len(items))), Unreachable: unreachable}
+	page := Page[V]{Items: []V{}, Unreachable: unreachable}
 	if len(items) > limit {
 		items = items[:limit]
 		page.Next = Cursor(key(items[limit-1]))
 	}
-	for _, item := range items {
-		page.Items = append(page.Items, view(item))
+	empty, err := jsonbody.Marshal(page)
+	if err != nil {
+		return fmt.Errorf("encode a page: %w", err)
 	}
-	return WriteJSON(w, http.StatusOK, page)
+	parts, err := encodeItems(w, items, view)
+	if err != nil {
+		return err
+	}
+	at := bytes.IndexByte(empty, ']') // of the items
+	writeParts(w, http.StatusOK, NoStore, slices.Concat([][]byte{empty[:at]}, parts, [][]byte{empty[at:]})...)
+	return nil
+}
+
+// partSize is how many bytes of a page are encoded before they are charged. A page can have
+// megabytes, so requests that arrive together must give way before their pages are complete.
+const partSize = 32 << 10
+
+// largePages lets pages take turns after their first part. Hundreds of goroutines that encode at
+// once would delay all media.
+var largePages sync.Mutex
+
+// encodeItems returns the elements of a JSON array in parts, which it charges to w.
+func encodeItems[T, V any](w http.ResponseWriter, items []T, view func(T) V) (parts [][]byte, err error) {
+	encode := func(v V) ([]byte, error) {
+		if len(parts) > 0 {
+			largePages.Lock()
+			defer largePages.Unlock()
+		}
+		return jsonbody.Marshal(&v)
+	}
+	var part []byte
+	for i, item := range items {
+		text, err := encode(view(item))
+		if err != nil {
+			return nil, fmt.Errorf("encode a page: %w", err)
+		}
+		if i > 0 {
+			part = append(part, ',')
+		}
+		part = append(part, text...)
+		if len(part) >= partSize || i == len(items)-1 {
+			if err := ChargeBody(w, cap(part)); err != nil {
+				return nil, err
+			}
+			parts, part = append(parts, part), nil
+		}
+	}
+	return parts, nil
 }

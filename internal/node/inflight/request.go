@@ -80,7 +80,7 @@ func (b *Budget) Hold(w http.ResponseWriter, r *http.Request, room string) (_ *h
 	}
 }
 
-// ChargeBody adds the bytes of a response body to a request from Hold. If a GET or HEAD request
+// ChargeBody adds bytes of a response body to a request from Hold. If a GET or HEAD request
 // has to give way, it returns ErrEvicted, and the caller drops the body. Other requests have made
 // their change by now, so they get the grace period to report it.
 func (b *Budget) ChargeBody(r *http.Request, size int64) (err error) {
@@ -93,7 +93,7 @@ func (b *Budget) ChargeBody(r *http.Request, size int64) (err error) {
 	}
 	var evictions []func()
 	b.mu.Lock()
-	size = min(size, b.limit()/2) // an idle node can send a body of any size
+	size = min(size, max(b.limit()/2-q.size, 0)) // an idle node can send a body of any size
 	q.size += size
 	if q.element == nil {
 		b.leaving += size
