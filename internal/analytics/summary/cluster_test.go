@@ -80,6 +80,14 @@ func awaitMembers(t *testing.T, nodes ...*testNode) {
 			return !n.node.Started() || len(n.node.Peers()) != len(nodes)-1 || len(n.node.Registry.Members()) != len(nodes)
 		})
 	})
+	if len(nodes) != 3 {
+		return
+	}
+	// Voters are added one at a time. While there are two, the loss of either stops the registry.
+	testwait.Eventually(t, "all three nodes vote", func() bool {
+		voters := nodes[0].node.Registry.Status().Voters
+		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return !slices.Contains(voters, n.node.ID) })
+	})
 }
 
 func (n *testNode) refusing(part string) {
