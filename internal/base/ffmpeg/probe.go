@@ -83,7 +83,7 @@ func (t *Tool) probe(ctx context.Context, path string) (Info, error) {
 	// The commands run together, because each spends its time loading libraries.
 	var children [3]*Process
 	for i, option := range []string{"-version", "-encoders", "-decoders"} {
-		p, err := t.Start(ctx, Command{Name: "probe", Args: []string{"-hide_banner", option}, Outputs: 1, Check: true})
+		p, err := t.Start(ctx, Command{Name: "probe", Args: []string{"-hide_banner", option}, Outputs: 1, Check: true, Urgent: true})
 		if err != nil {
 			return Info{}, err
 		}

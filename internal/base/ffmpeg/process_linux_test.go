@@ -251,3 +251,16 @@ func TestMissing(t *testing.T) {
 		t.Errorf("got %v, want ErrMissing", err)
 	}
 }
+
+// The first HLS viewer waits for the probe, which would starve on a busy machine.
+func TestProbeKeepsThePriority(t *testing.T) {
+	t.Chdir(t.TempDir())
+	// The output exceeds what a pipe holds, so nice runs after Start has returned.
+	writeScript(t, "ffmpeg", "head -c 100000 /dev/zero; nice >>priorities")
+	_, _ = New("./ffmpeg", nil).Probe(t.Context()) // it fails, because the script prints no version
+	own, _ := syscall.Getpriority(syscall.PRIO_PROCESS, 0)
+	got, err := os.ReadFile("priorities")
+	if want := strings.Repeat(strconv.Itoa(20-own)+"\n", 3); string(got) != want {
+		t.Errorf("got the nice values %q (%v), want %q", got, err, want)
+	}
+}
