@@ -88,7 +88,7 @@ func readHLS(t *testing.T, n fixture.Node, server string, beeps int) (file strin
 	fixture.HLSOpen(t, n)
 	file = filepath.Join(t.TempDir(), "hls.mkv")
 	recordingtest.FFmpeg(t, "-v", "fatal", "-i", server+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
-	// The node sends silence while its AAC encoder, which has a low priority, is behind.
+	// The node sends silence while its AAC encoder is behind.
 	events := recordingtest.FFmpeg(t, "-v", "error", "-i", file, "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
 	if got := strings.Count(events, "silence_end"); got < beeps {
 		machine.Fatalf("got %d beeps in 8 s, want at least %d", got, beeps)

@@ -76,12 +76,13 @@ func (s cameraSite) await(room, state, cause string) {
 	s.t.Log(state, cause, "after", time.Since(start).Round(time.Millisecond))
 }
 
-// probe requires that ffprobe decodes at least ten frames of each track of the RTSP output.
+// probe requires that ffprobe decodes at least ten frames of each track of the RTSP output. It reads
+// a number of packets, because a few seconds of timestamps may be empty if the camera was starved.
 func (s cameraSite) probe(room string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), testwait.HangGuard)
 	defer cancel()
-	const options = "-v error -rtsp_transport tcp -read_intervals %+3 -count_frames -show_entries stream=codec_name,width,nb_read_frames -of csv=p=0 "
+	const options = "-v error -rtsp_transport tcp -read_intervals %+#400 -count_frames -show_entries stream=codec_name,width,nb_read_frames -of csv=p=0 "
 	out, err := exec.CommandContext(ctx, gatewaytest.Tool(s.t, "ffprobe"), strings.Fields(options+s.request(200, "GET", "/"+room, "").URLs.RTSP)...).CombinedOutput()
 	if want := regexp.MustCompile(`^h264,160,\d\d+\s+opus,\d\d+\s*$`); err != nil || !want.Match(out) {
 		s.t.Fatalf("ffprobe: got %q and %v, want %v", out, err, want)
