@@ -18,8 +18,8 @@ const (
 	// minChargedLog is the size from which a log has an account. Most logs are smaller, and each
 	// account adds to the cost of finding the largest caller.
 	minChargedLog = 4 << 10
-	// minShrunkLogs is how many bytes all logs together may hold although memory is short. Dropping
-	// a history is not worth less, and makes slow listeners ask for snapshots.
+	// minShrunkLogs is how many bytes all logs together may hold although memory is short. Below it,
+	// dropping histories would free little, and make slow listeners ask for snapshots.
 	minShrunkLogs = 16 << 20
 	// unknownWriter is the credential of the logs that no client has written to. They count as one
 	// caller, or a tenant would be as many callers as it has rooms.
