@@ -124,12 +124,13 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 // Started registers a new session, which from now on ends with its credentials.
 func (s *Sessions) Started(e session.Event) {
 	a := AdmissionOf(e.Labels)
+	usage, closeSession := e.Usage, e.Close // so that the closures do not keep all of e
 	var evicted []func(session.Cause)
 	s.mu.Lock()
 	a.started, a.connected, a.end = time.Now(), e.Connected, e.Close
 	if e.Labels.Protocol != "" {
 		a.external, a.e2ee = true, false // only WebRTC carries encrypted media
-		a.connected = func() bool { return e.Usage().Bytes > 0 }
+		a.connected = func() bool { return usage().Bytes > 0 }
 	}
 	if a.ended != nil {
 		s.unconnected.add(a.publication.room, a)
@@ -138,7 +139,7 @@ func (s *Sessions) Started(e session.Event) {
 		evicted = s.publications.hold(a, time.Now())
 	}
 	s.mu.Unlock()
-	a.account.OnEnd(func() { e.Close(session.CauseOverloaded) })
+	a.account.OnEnd(func() { closeSession(session.CauseOverloaded) })
 	s.open(e.Session, e.Labels.Room, a.bearer, e.Close)
 	for _, end := range evicted {
 		end(session.CauseBusy)

@@ -172,7 +172,8 @@ func (l *Link) OnSession(e session.Event) {
 		l.ranking = nil
 	case e.Type == session.Joined && r != nil:
 		r.session = new(e)
-		c := newConsumer(r.holder, func() { e.Close(session.CauseOverloaded) })
+		closeSession := e.Close // so that the closure does not keep all of e
+		c := newConsumer(r.holder, func() { closeSession(session.CauseOverloaded) })
 		c.key, l.viewers[e.Session] = e.Labels.Value, c
 		if r.state == promised {
 			ends = l.makeRoom(r)
