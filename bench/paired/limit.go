@@ -40,7 +40,7 @@ func (b *benchmark) measureLimit(ctx context.Context) ([]result, error) {
 		return results, err
 	}
 	spread := result{Scenario: limitName, Side: sluice, Round: 1}
-	err = b.serve(ctx, sluice, "", func(srv *server) error {
+	err = b.serve(ctx, sluice, load{}, func(srv *server) error {
 		var raw []json.RawMessage
 		var err error
 		each := max(1, working/workingRooms)

@@ -55,8 +55,8 @@ type server struct {
 }
 
 // start starts a side's program on core with dir as its working directory, and waits for
-// its address. link is the rate of a shaped link, or "".
-func start(ctx context.Context, program string, s side, link string, core int, dir string) (*server, error) {
+// its address.
+func start(ctx context.Context, program string, s side, l load, core int, dir string) (*server, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	command := []string{
 		program, "serve", "--http", "127.0.0.1:0", "--media", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--turn", "off",
@@ -65,10 +65,13 @@ func start(ctx context.Context, program string, s side, link string, core int, d
 	if s == naive {
 		command = []string{program, "-http", "127.0.0.1:0", "-udp", "127.0.0.1:0"}
 	}
-	if link != "" {
-		command = onShapedLink(link, command)
+	if l.link != "" {
+		command = onShapedLink(l.link, command)
 	}
 	cmd := pinned(ctx, core, command)
+	if l.frequentGC {
+		cmd.Env = append(cmd.Environ(), "GOGC=10")
+	}
 	output := newTail()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
 	if err := cmd.Start(); err != nil {

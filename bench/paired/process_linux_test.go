@@ -68,7 +68,7 @@ func TestServersStartAndEnd(t *testing.T) {
 		naive:  {"http://127.0.0.1:81/whip", "http://127.0.0.1:81/whep"},
 		sluice: {"http://127.0.0.1:80/whip/demo", "http://127.0.0.1:80/whep/demo"},
 	} {
-		srv, err := start(t.Context(), b.builder.path(which, false), which, "", 0, t.TempDir())
+		srv, err := start(t.Context(), b.builder.path(which, false), which, load{}, 0, t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,14 +102,14 @@ func TestServerStartErrors(t *testing.T) {
 		if test[0] != "" {
 			path = script(t, "naive", test[0])
 		}
-		_, err := start(t.Context(), path, naive, "", 0, t.TempDir())
+		_, err := start(t.Context(), path, naive, load{}, 0, t.TempDir())
 		if err == nil || !strings.Contains(err.Error(), test[1]) {
 			t.Errorf("%s: got %v, want an error containing %q", name, err, test[1])
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := start(ctx, script(t, "naive", "exec sleep 60\n"), naive, "", 0, t.TempDir()); !errors.Is(err, context.Canceled) {
+	if _, err := start(ctx, script(t, "naive", "exec sleep 60\n"), naive, load{}, 0, t.TempDir()); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: got %v", err)
 	}
 }

@@ -168,7 +168,7 @@ func (b *benchmark) runRounds(ctx context.Context, s scenario) (results []result
 
 // measure starts a fresh server and measures it under one load.
 func (b *benchmark) measure(ctx context.Context, name string, which side, round int, l load, window time.Duration) (results []result, err error) {
-	err = b.serve(ctx, which, l.link, func(srv *server) error {
+	err = b.serve(ctx, which, l, func(srv *server) error {
 		run := generate
 		if l.smallRoom {
 			run = generateWithSmallRoom
@@ -186,9 +186,9 @@ func (b *benchmark) measure(ctx context.Context, name string, which side, round 
 	return results, err
 }
 
-// serve starts a server, calls use and stops the server.
-func (b *benchmark) serve(ctx context.Context, which side, link string, use func(*server) error) (err error) {
-	program, err := b.builder.program(ctx, which, link != "")
+// serve starts a server for a load, calls use and stops the server.
+func (b *benchmark) serve(ctx context.Context, which side, l load, use func(*server) error) (err error) {
+	program, err := b.builder.program(ctx, which, l.link != "")
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (b *benchmark) serve(ctx context.Context, which side, link string, use func
 	if err != nil {
 		return fmt.Errorf("paired: %w", err)
 	}
-	srv, err := start(ctx, program, which, link, b.options.serverCore, dir)
+	srv, err := start(ctx, program, which, l, b.options.serverCore, dir)
 	if err != nil {
 		return err
 	}

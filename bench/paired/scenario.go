@@ -25,6 +25,7 @@ type load struct {
 	spacing     time.Duration // between the packets of a frame; 0: back to back
 	atOnce      bool          // all viewers join at the same time
 	ramp        float64       // joins per second; 0 means unlimited
+	frequentGC  bool          // the server keeps its garbage below a tenth of its heap
 }
 
 // A scenario is a load on one or both servers and the measures taken from it.
@@ -148,10 +149,16 @@ func releaseScenarios() []scenario {
 			name: "large", title: "one room of 200 viewers at 2.5 Mbit/s",
 			load: load{viewers: []int{200}}, against: base, brief: true,
 			rows: []measure{
-				cpu(sameCost), cores, memory(sameCost), p50,
+				cpu(sameCost), cores, memory(target{}), p50,
 				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, sameDelay},
 				loss(0), notConnected(),
 			},
+		},
+		{
+			// With the default GOGC, garbage varies by 2 MiB, which is a fifth of what 200 viewers take.
+			name: "memory", title: "one room of 600 viewers at 100 kbit/s and 10 frames per second, with little garbage",
+			load: load{viewers: []int{600}, bitrate: 100_000, frameRate: 10, ramp: 40, frequentGC: true}, against: base, brief: true,
+			rows: []measure{memory(sameCost), cores, notConnected()},
 		},
 		{
 			name: "rooms", title: "30 rooms of two viewers at 600 kbit/s",

@@ -28,8 +28,8 @@ func (b *benchmark) runTogether(ctx context.Context, s scenario) (results []resu
 
 // measureTogether starts two fresh servers, and measures each with a generator of its own.
 func (b *benchmark) measureTogether(ctx context.Context, s scenario, sides [2]side, round int, window time.Duration) (pair [2]result, err error) {
-	err = b.serve(ctx, sides[0], "", func(first *server) error {
-		return b.serve(ctx, sides[1], "", func(second *server) error {
+	err = b.serve(ctx, sides[0], load{}, func(first *server) error {
+		return b.serve(ctx, sides[1], load{}, func(second *server) error {
 			var errs [2]error
 			var running sync.WaitGroup
 			for i, srv := range []*server{first, second} {
