@@ -145,6 +145,7 @@ type Config struct {
 	SRT                string        `name:"srt" group:"Protocols" placeholder:"[HOST]:PORT" help:"UDP listen address for encoders that publish by SRT, such as :8890. Without a host: that of --http. Off or empty: disabled."`
 	SRTLatency         time.Duration `name:"srt-latency" group:"Protocols" default:"120ms" placeholder:"DURATION" help:"How long SRT waits for lost packets, from 20ms to 8s. An encoder may ask for more."`
 	SRTPassphraseFile  string        `name:"srt-passphrase-file" group:"Protocols" failclosed:"" placeholder:"FILE" help:"File with a passphrase of 10 to 79 bytes, with which encoders must encrypt SRT."`
+	SRTDefaultStreamID string        `name:"srt-default-stream-id" group:"Protocols" placeholder:"ID" help:"Stream ID for SRT encoders that send none, such as publish:ROOM:KEY. Every such caller gets its key, so also set a passphrase."`
 	RTSP               string        `name:"rtsp" group:"Protocols" placeholder:"[HOST]:PORT" help:"Listen address for players that read rooms by RTSP over TCP, such as :8554 (docs/rtsp.md). Without a host: that of --http. Off or empty: disabled."`
 	IngestAudioBitrate string        `name:"ingest-audio-bitrate" group:"Protocols" default:"128k" placeholder:"RATE" help:"Bit rate of the Opus that ffmpeg makes from AAC and MP3, from 32k to 320k."`
 	RepairBFrames      bool          `name:"repair-b-frames" group:"Protocols" default:"true" help:"Encode video with B-frames from RTMP, SRT and sources again while it is watched, also in rooms without transcoding."`

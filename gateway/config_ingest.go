@@ -9,7 +9,9 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 	"github.com/sluicemedia/sluice/internal/base/flagvalue"
+	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/base/text"
+	"github.com/sluicemedia/sluice/internal/bridge/srt"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
@@ -24,6 +26,12 @@ func checkIngest(c *Config) error {
 	}
 	if c.SRTLatency != 0 && (c.SRTLatency < 20*time.Millisecond || c.SRTLatency > 8*time.Second) {
 		errs = append(errs, errors.New("srt-latency: want 20ms to 8s"))
+	}
+	if c.SRTDefaultStreamID != "" {
+		r, ok := srt.ParseStreamID(c.SRTDefaultStreamID)
+		if !ok || !name.Valid(r.Room) || r.Publication != "" && !name.Valid(r.Publication) {
+			errs = append(errs, errors.New("srt-default-stream-id: want "+srt.StreamIDForms))
+		}
 	}
 	httpHost, httpPort, _ := splitAddress(c.HTTP)
 	if host, port, _ := splitAddress(c.RTSP); port != 0 && port == httpPort && cmp.Or(host, httpHost) == httpHost {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strings"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/api"
@@ -82,8 +83,15 @@ func openSRT(g *Gateway) (feature, error) {
 	if err != nil || !isSet(g.cfg.SRT) {
 		return feature{}, err
 	}
+	if strings.ContainsAny(passphrase, "+&%") {
+		g.log.Warn("ffmpeg and OBS change +, & and % in a URL, so they will send a wrong SRT passphrase; use hexadecimal digits")
+	}
+	if r, _ := srt.ParseStreamID(g.cfg.SRTDefaultStreamID); r.Key != "" && passphrase == "" {
+		g.log.Warn("anyone who reaches the SRT port can publish with the key in --srt-default-stream-id; set --srt-passphrase-file", "room", r.Room)
+	}
 	l, err := srt.Listen(srt.Config{
 		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: g.cfg.SRTLatency, Passphrase: passphrase, Pending: &g.pending, Log: g.log,
+		DefaultStreamID: g.cfg.SRTDefaultStreamID,
 		WrongPassphrase: func(from netip.Addr) bool {
 			status, _ := g.api.Refuse(bridge.SRT, session.RolePublisher, "", from, problem.Newf("unauthorized", "The passphrase is wrong."))
 			return status == http.StatusTooManyRequests

@@ -28,8 +28,11 @@ func (s *Server) Refuse(protocol string, role session.Role, room string, from ne
 	if t.Name != "not-live" && s.logRate.Allow() {
 		log = s.cfg.Log.Info
 	}
-	if t.Name == "unauthorized" {
+	switch t.Name { // their usual remedies name an HTTP header
+	case "unauthorized":
 		detail = "Name the room and then the stream key."
+	case "invalid-token":
+		detail = cmp.Or(detail, "Check the key for missing or added characters, such as a slash, or ask the operator for a new one.")
 	}
 	if t.Status != http.StatusConflict {
 		room, err = s.hideUnknownRoom(room, err)

@@ -1,6 +1,7 @@
 package srt
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -78,10 +79,14 @@ func (e *encoder) check() (code packet.HandshakeType, reason string) {
 			return rejectBadSecret, "the passphrase is wrong"
 		}
 	}
+	id := cmp.Or(h.StreamId, e.listener.config.DefaultStreamID)
+	if id == "" {
+		return rejectStatus + http.StatusBadRequest, "the caller has no stream ID, and the node has no --srt-default-stream-id"
+	}
 	var ok bool
-	e.request, ok = parseStreamID(h.StreamId)
+	e.request, ok = ParseStreamID(id)
 	if !ok {
-		return rejectStatus + http.StatusBadRequest, "the stream ID must be publish:ROOM[/PUBLICATION][:KEY]"
+		return rejectStatus + http.StatusBadRequest, "the stream ID must be " + StreamIDForms
 	}
 	v := h.SRTHS.SRTVersion
 	e.request.Remote, e.request.Agent = e.remote.Addr().Unmap(), fmt.Sprintf("SRT/%d.%d.%d", v>>16, byte(v>>8), byte(v))

@@ -31,6 +31,8 @@ type Config struct {
 	Latency time.Duration
 	// Passphrase makes encryption mandatory. Without it, callers must not encrypt.
 	Passphrase string
+	// DefaultStreamID is used for a caller that sends none.
+	DefaultStreamID string
 	// WrongPassphrase counts a caller's failure, and reports whether its address has had too many.
 	// It may be nil.
 	WrongPassphrase func(from netip.Addr) (limited bool)

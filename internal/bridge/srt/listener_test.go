@@ -30,12 +30,28 @@ func TestStreamID(t *testing.T) {
 		"#!::s=k==,u=x,r=a/b,m=publish":   "a|b|k==",
 		"%23!::m=publish,r=a":             "a||",
 		"%23%21%3A%3Am%3Dpublish%2Cr%3Da": "a||",
-		"":                                "", "a": "", "read:a": "", "publish:": "", "#!::r=a": "",
+		"a":                               "a||",
+		" a/b\n":                          "a|b|",
+		"#!::r=a,s=k":                     "a||k",
+		"":                                "", "read:a": "", "publish:": "", "#!::r=a,m=request": "", "#!::s=k": "",
 	} {
-		r, ok := parseStreamID(id)
+		r, ok := ParseStreamID(id)
 		if got := r.Room + "|" + r.Publication + "|" + r.Key; ok != (want != "") || ok && got != want {
 			t.Errorf("%q: got %q, %t, want %q", id, got, ok, want)
 		}
+	}
+}
+
+func TestDefaultStreamID(t *testing.T) {
+	for id, want := range map[string]string{"": "yard|key", "hall": "hall|"} {
+		simulate(t, 1, Config{DefaultStreamID: "publish:yard:key"}, func(s *simulation) {
+			requests := make(chan bridge.Request, 1)
+			serve(s, s.listener, func(e bridge.Encoder) { requests <- e.Request() })
+			_, _ = s.dial(options{streamID: id}) // the handler does not accept it
+			if r := <-requests; r.Room+"|"+r.Key != want {
+				t.Errorf("%q: got %+v, want %s", id, r, want)
+			}
+		})
 	}
 }
 
@@ -106,7 +122,8 @@ func TestRefusals(t *testing.T) {
 		{"", plain, 403, 1403, true, ""},
 		{"", plain, 409, 1409, false, ""},
 		{"", plain, 503, 1503, false, ""},
-		{"", options{streamID: "marker"}, 0, 1400, false, "stream ID must"},
+		{"", options{streamID: "read:marker"}, 0, 1400, false, "stream ID must"},
+		{"", options{}, 0, 1400, false, "--srt-default-stream-id"},
 		{"", options{streamID: plain.streamID + strings.Repeat("k", 512)}, 0, 1400, false, "512 bytes"},
 		{"", options{plain.streamID, passphrase, 0}, 0, 1011, true, "has none"},
 		{passphrase, plain, 0, 1011, true, "is required"},
@@ -296,7 +313,7 @@ func FuzzDatagram(f *testing.F) {
 func FuzzStreamID(f *testing.F) {
 	f.Add("%23!::m=publish,r=a/b,s=k")
 	f.Fuzz(func(t *testing.T, id string) {
-		if r, ok := parseStreamID(id); ok && (r.Room == "" || strings.Contains(r.Room, "/")) {
+		if r, ok := ParseStreamID(id); ok && (r.Room == "" || strings.Contains(r.Room, "/")) {
 			t.Errorf("got room %q", r.Room)
 		}
 	})

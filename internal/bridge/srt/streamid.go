@@ -9,14 +9,20 @@ import (
 
 const maxStreamID = 512
 
-// parseStreamID parses publish:ROOM[/PUB][:KEY] or #!::m=publish,r=ROOM[/PUB],s=KEY.
-func parseStreamID(id string) (r bridge.Request, ok bool) {
+// StreamIDForms lists the forms that ParseStreamID accepts, for messages.
+const StreamIDForms = "publish:ROOM[/PUBLICATION][:KEY], #!::r=ROOM[/PUBLICATION],s=KEY or ROOM[/PUBLICATION]"
+
+// ParseStreamID parses one of StreamIDForms. The mode may be left out, because the listener
+// serves only publishers.
+func ParseStreamID(id string) (r bridge.Request, ok bool) {
 	// Older versions of ffmpeg do not decode their URL's query.
 	if decoded, err := url.PathUnescape(id); err == nil {
 		id = decoded
 	}
-	var mode, resource string
+	id = strings.TrimSpace(id)
+	mode, resource := "publish", id
 	if pairs, found := strings.CutPrefix(id, "#!::"); found {
+		resource = ""
 		for pair := range strings.SplitSeq(pairs, ",") {
 			switch name, value, _ := strings.Cut(pair, "="); name {
 			case "m":
@@ -27,7 +33,7 @@ func parseStreamID(id string) (r bridge.Request, ok bool) {
 				r.Key = value
 			}
 		}
-	} else {
+	} else if strings.Contains(id, ":") {
 		mode, resource, _ = strings.Cut(id, ":")
 		resource, r.Key, _ = strings.Cut(resource, ":")
 	}
