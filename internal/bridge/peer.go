@@ -24,6 +24,8 @@ var (
 	ErrMalformed = errors.New("malformed stream")
 	// ErrUnauthorized means that a remote server refused the secret.
 	ErrUnauthorized = errors.New("the server refused the credentials")
+	// ErrRefused means that a remote server declined a request for another reason.
+	ErrRefused = errors.New("the server refused the request")
 	// ErrTLS means that the TLS handshake with a remote server failed.
 	ErrTLS = errors.New("the TLS handshake failed")
 	// ErrAddress means that a URL leads to an address that the node may not reach.

@@ -29,14 +29,33 @@ const (
 	callDelete
 )
 
-var errRefused = errors.New("the server refused or ended the stream")
+var errRefused = fmt.Errorf("%w, or ended the stream", bridge.ErrRefused)
 
 // Push publishes H264 video and AAC, Opus or G.711 audio to an rtmp or rtmps URL. Either format
 // may be nil. ctx bounds only the setup, which takes at most 10 s after the connection is open.
+//
+// If the server demands a login, Push connects again with the user and password of the URL.
 func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *bridge.Format) (bridge.Writer, error) {
 	if err := cmp.Or(checkFormat(audio), checkFormat(video)); err != nil {
 		return nil, err
 	}
+	c, err := connect(ctx, d, to, "")
+	for range loginSteps {
+		demand, ok := errors.AsType[*loginDemand](err)
+		if !ok || to.URL.User == nil {
+			break
+		}
+		c, err = connect(ctx, d, to, demand.respond(to.URL.User))
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.muxer = newMuxer(audio, video)
+	return c, nil
+}
+
+// connect opens one connection and publishes on it. login is appended to the application's name.
+func connect(ctx context.Context, d bridge.Dialer, to bridge.Remote, login string) (*client, error) {
 	dial, port := d.DialContext, "1935"
 	if to.URL.Scheme == "rtmps" {
 		dial, port = d.DialTLSContext, "443"
@@ -46,7 +65,8 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 		return nil, fmt.Errorf("connect to the RTMP server: %w", err)
 	}
 	app, name := remotePath(to)
-	c := &client{conn: newConn(socket), name: name, muxer: newMuxer(audio, video), results: make(chan command, callPublish), done: make(chan struct{})}
+	app += login
+	c := &client{conn: newConn(socket), name: name, results: make(chan command, callPublish), done: make(chan struct{})}
 	go c.run()
 
 	ctx, cancel := context.WithTimeoutCause(ctx, setupTimeout, os.ErrDeadlineExceeded)
@@ -86,7 +106,9 @@ func (c *client) publish(app, url string) error {
 	_, err := c.call(callConnect, controlMessage(typeChunkSize, clientChunkSize), commandMessage(0, "connect", callConnect, object{
 		{"app", app}, {"type", "nonprivate"}, {"flashVer", "FMLE/3.0 (compatible; Sluice)"}, {"swfUrl", url}, {"tcUrl", url},
 	}))
-	if err != nil {
+	if wasClosed(err) {
+		return fmt.Errorf("%w: it closed the connection after the URL's path", bridge.ErrRefused)
+	} else if err != nil {
 		return err
 	}
 	created, err := c.call(callCreate,
@@ -102,12 +124,14 @@ func (c *client) publish(app, url string) error {
 	}
 	c.stream = uint32(id)
 	_, err = c.call(callPublish, commandMessage(c.stream, "publish", callPublish, nil, c.name, "live"))
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+	if wasClosed(err) {
 		// Many servers have no other response to a wrong key.
 		return fmt.Errorf("%w: it closed the connection after the stream key", bridge.ErrUnauthorized)
 	}
 	return err
 }
+
+func wasClosed(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) }
 
 // call sends messages and waits for the result of a transaction.
 func (c *client) call(transaction float64, messages ...message) (command, error) {
@@ -150,7 +174,7 @@ func (c *client) receive() error {
 	case cmd.name == "onStatus" && code == codeStart:
 		cmd.transaction = callPublish
 	case cmd.name == "_error", cmd.name == "close", cmd.name == "onStatus" && status.text("level") == "error":
-		return cmp.Or(refusal(code), errRefused)
+		return cmp.Or(loginError(status.text("description")), refusal(code), errRefused)
 	case cmd.name != "_result":
 		return refusal(code) // some servers refuse at the level "status"
 	}

@@ -53,8 +53,8 @@ func remotePath(to bridge.Remote) (app, name string) {
 		query = "?" + to.URL.RawQuery
 	}
 	switch {
-	case to.Secret != "":
-		return strings.TrimSuffix(path, "/") + query, to.Secret
+	case to.Secret != "": // it may have been pasted into the URL too
+		return strings.TrimSuffix(strings.TrimSuffix(path, "/")+query, "/"+to.Secret), to.Secret
 	case strings.Contains(path, "/"):
 		app, name = cutLast(path)
 		return app, name + query

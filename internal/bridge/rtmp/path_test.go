@@ -28,14 +28,17 @@ func TestParsePath(t *testing.T) {
 
 func TestRemotePath(t *testing.T) {
 	for in, want := range map[[2]string][2]string{
-		{"/live", ""}:               {"live"},
-		{"/live/", "key"}:           {"live", "key"},
-		{"/live/key", ""}:           {"live", "key"},
-		{"/room/pub", "key"}:        {"room/pub", "key"},
-		{"/room/pub/", ""}:          {"room/pub"},
-		{"/room/pub/key?a=b/c", ""}: {"room/pub", "key?a=b/c"},
-		{"/live?backup=1", "key"}:   {"live?backup=1", "key"},
-		{"/live?backup=1/key", ""}:  {"live?backup=1", "key"},
+		{"/live", ""}:                {"live"},
+		{"/live/", "key"}:            {"live", "key"},
+		{"", "key"}:                  {"", "key"},
+		{"/live", "live"}:            {"live", "live"},
+		{"/live/key?a=b", "key?a=b"}: {"live", "key?a=b"},
+		{"/live/key", ""}:            {"live", "key"},
+		{"/room/pub", "key"}:         {"room/pub", "key"},
+		{"/room/pub/", ""}:           {"room/pub"},
+		{"/room/pub/key?a=b/c", ""}:  {"room/pub", "key?a=b/c"},
+		{"/live?backup=1", "key"}:    {"live?backup=1", "key"},
+		{"/live?backup=1/key", ""}:   {"live?backup=1", "key"},
 	} {
 		if app, name := remotePath(remote("rtmp://localhost"+in[0], in[1])); [2]string{app, name} != want {
 			t.Errorf("%q: got %q %q, want %q", in, app, name, want)
