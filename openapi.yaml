@@ -1299,12 +1299,33 @@ paths:
               properties:
                 url: { type: string, maxLength: 2048, description: "`rtsp` or `rtsps`; `http` or `https` for WHEP." }
                 secret: { type: string, maxLength: 4096, description: "The password of the URL's user, or the bearer token of WHEP." }
+                fingerprint: &fingerprint { type: [string, "null"], description: "The SHA-256 of the only certificate to trust, in hexadecimal, with or without colons. Needs a URL with TLS, and registry version 4." }
                 on_demand: { type: boolean, default: false, description: Connect only while the publication is used. The room then acts as with `wait`. }
             example: { url: "rtsp://127.0.0.1:8554/stream" }
       responses:
         "200": { description: The source was replaced., content: *sourceContent }
         "201": { description: The source was added., content: *sourceContent }
         default: { $ref: "#/components/responses/problem" }
+    patch:
+      tags: [rooms]
+      summary: Change a source
+      description: |
+        Requires `admin`. Fields that are left out stay, and null restores a default. If a secret is stored, a URL with another scheme, host or port
+        needs `secret` again (422 `field-invalid`). Otherwise like `PUT`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                url: { type: string, maxLength: 2048 }
+                secret: { type: [string, "null"], maxLength: 4096 }
+                fingerprint: *fingerprint
+                on_demand: { type: [boolean, "null"] }
+            example: { on_demand: true }
+      responses: *sourceResponses
     delete:
       tags: [rooms]
       summary: Delete a source
@@ -1367,6 +1388,7 @@ paths:
               properties:
                 url: { type: string, maxLength: 2048, description: "`rtmp`, `rtmps` or `srt`; `http` or `https` for WHIP." }
                 secret: { type: string, maxLength: 4096, description: "The stream key, the passphrase of SRT, or the bearer token of WHIP." }
+                fingerprint: *fingerprint
                 publication: { type: [string, "null"], description: "What to send. Default: the program." }
                 enabled: { type: boolean, default: true, description: Whether to send. }
             example: { url: "rtmp://127.0.0.1:1936/live" }
@@ -1374,6 +1396,27 @@ paths:
         "200": { description: The destination was replaced., content: *destinationContent }
         "201": { description: The destination was added., content: *destinationContent }
         default: { $ref: "#/components/responses/problem" }
+    patch:
+      tags: [rooms]
+      summary: Change a destination
+      description: |
+        Requires `admin`. Fields that are left out stay, and null restores a default. If a secret is stored, a URL with another scheme, host or port
+        needs `secret` again (422 `field-invalid`). Otherwise like `PUT`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                url: { type: string, maxLength: 2048 }
+                secret: { type: [string, "null"], maxLength: 4096 }
+                fingerprint: *fingerprint
+                publication: { type: [string, "null"] }
+                enabled: { type: [boolean, "null"] }
+            example: { enabled: false }
+      responses: *destinationResponses
     delete:
       tags: [rooms]
       summary: Delete a destination
@@ -3069,6 +3112,10 @@ components:
         creator: { type: string, description: The identity that stored it. Empty if that is not known. }
         state: { type: string, enum: [idle, connecting, live, retrying] }
         cause: { type: [string, "null"], description: What is wrong; see docs/sources.md and docs/destinations.md. }
+        detail: { type: [string, "null"], description: The cause in words. The text may change between releases. }
+        warning: { type: [string, "null"], description: A likely mistake in the URL or the secret. }
+        fingerprint: { type: string, description: "That of the trusted certificate, if one is set." }
+        seen_fingerprint: { type: string, description: "With the cause `tls`: that of the certificate that the server sent." }
         node: { type: [string, "null"], description: "The room's owner, which makes the connection." }
     messageDraft:
       type: object

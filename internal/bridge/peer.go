@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
@@ -55,6 +56,9 @@ type Encoder interface {
 type Remote struct {
 	URL    *url.URL
 	Secret string // the password, stream key, passphrase or token; may be empty
+	// Fingerprint is the SHA-256, in hexadecimal, of the only certificate to trust. If it is
+	// empty, the system's authorities decide. See dial.Pinned.
+	Fingerprint string
 	// Account is charged for what is on its way to the server. Its owner ends the connection when
 	// it ends. It may be nil.
 	Account *memory.Account
@@ -68,4 +72,13 @@ type Dialer interface {
 	DialTLSContext(ctx context.Context, network, address string) (net.Conn, error)
 	// Resolve returns an allowed address of HOST:PORT, for a protocol that opens its own socket.
 	Resolve(ctx context.Context, address string) (netip.AddrPort, error)
+}
+
+// EnvOf returns the environment in which a protocol opens its own sockets. It is nil, which means
+// the system, unless the Dialer has one.
+func EnvOf(d Dialer) *env.Env {
+	if d, ok := d.(interface{ Env() *env.Env }); ok {
+		return d.Env()
+	}
+	return nil
 }

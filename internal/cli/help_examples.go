@@ -57,6 +57,12 @@ var examples = map[string][]string{
 	"sluice rooms sources set": {
 		"sluice rooms sources set yard main rtsp://admin@192.168.1.20/stream1 \\\n  --secret-file camera.txt --on-demand",
 	},
+	"sluice rooms sources update": {
+		"sluice rooms sources update yard main --secret-file camera.txt",
+	},
+	"sluice rooms destinations update": {
+		"sluice rooms destinations update studio twitch --no-enabled",
+	},
 	"sluice rooms destinations set": {
 		"sluice rooms destinations set studio twitch \\\n  rtmps://ingest.global-contribute.live-video.net/app --secret-file key.txt",
 	},

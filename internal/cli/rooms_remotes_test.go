@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
@@ -18,6 +19,11 @@ func TestRoomRemotes(t *testing.T) {
 	rooms(set, keyFile(t, "short\n")).expect(t, 1, "passphrase")
 	rooms(set, keyFile(t, "a long passphrase\r\n")).expect(t, 0)
 	rooms("destinations show demo out").expect(t, 0, "cam", "disabled")
+	rooms("destinations update demo out --enabled").expect(t, 0, "cam", "always")
+	rooms("destinations update demo out srt://127.0.0.1:9001").expect(t, 1, "secret is needed again")
+	fingerprint := strings.Repeat("ab", 32)
+	rooms("sources update demo cam rtsps://127.0.0.1/a --fingerprint", fingerprint).expect(t, 0, "on-demand", fingerprint)
+	rooms("sources update demo cam --secret-file", keyFile(t, "password")).expect(t, 0, "no user", fingerprint)
 	rooms("destinations rm demo out").expect(t, 0, "destination out was deleted")
 	rooms("sources delete demo cam").expect(t, 0, "source cam was deleted")
 }

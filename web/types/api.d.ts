@@ -197,6 +197,8 @@ export interface Remote {
   enabled?: boolean;
   state: string;
   cause: string | null;
+  detail?: string | null;
+  warning?: string | null;
   node: string | null;
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -27,6 +28,7 @@ func (h *Remotes) Routes() []api.Route {
 		{Method: "GET", Path: item, Location: owner, Auth: admin, Handler: h.get},
 		// Even on an open node, a foreign page must not reach the addresses of --dial-allow.
 		{Method: "PUT", Path: item, Location: owner, Auth: admin, Handler: h.put, Origin: api.TrustedOriginsAlways},
+		{Method: "PATCH", Path: item, Location: owner, Auth: admin, Handler: h.patch, Origin: api.TrustedOriginsAlways},
 		{Method: "DELETE", Path: item, Location: owner, Auth: admin, Handler: h.delete},
 	}
 }
@@ -42,15 +44,21 @@ func (h *Remotes) id(r *api.Request) remote.ID {
 	return remote.ID{Kind: h.Kind, Room: r.Room(), Name: r.Param(h.param())}
 }
 
+type remoteRequest struct {
+	URL         jsonbody.Field[string] `json:"url"`
+	Secret      jsonbody.Field[string] `json:"secret"`
+	Fingerprint jsonbody.Field[string] `json:"fingerprint"`
+}
+
 type sourceRequest struct {
-	remote.Endpoint
-	OnDemand bool `json:"on_demand"`
+	remoteRequest
+	OnDemand jsonbody.Field[bool] `json:"on_demand"`
 }
 
 type destinationRequest struct {
-	remote.Endpoint
-	Publication string `json:"publication"`
-	Enabled     bool   `json:"enabled"`
+	remoteRequest
+	Publication jsonbody.Field[string] `json:"publication"`
+	Enabled     jsonbody.Field[bool]   `json:"enabled"`
 }
 
 type remoteView struct {
@@ -63,13 +71,20 @@ type remoteView struct {
 	Creator     string  `json:"creator"`
 	State       string  `json:"state"`
 	Cause       *string `json:"cause"`
+	Detail      *string `json:"detail"`
+	Warning     *string `json:"warning"`
 	Node        *string `json:"node"`
+
+	Fingerprint     string `json:"fingerprint,omitempty"`
+	SeenFingerprint string `json:"seen_fingerprint,omitempty"`
 }
 
 func viewRemote(i remote.Info) remoteView {
 	v := remoteView{
 		Name: i.Name, Target: i.Target, Sealed: i.Sealed, Creator: i.Creator,
 		State: i.State, Cause: httpx.StringOrNil(i.Cause), Node: httpx.StringOrNil(i.Node),
+		Detail: httpx.StringOrNil(i.Detail), Warning: httpx.StringOrNil(i.Warning),
+		Fingerprint: i.Fingerprint, SeenFingerprint: i.SeenFingerprint,
 	}
 	if i.Kind == remote.Source {
 		v.Publication, v.OnDemand = &i.Name, &i.OnDemand
@@ -79,28 +94,49 @@ func viewRemote(i remote.Info) remoteView {
 	return v
 }
 
-func (h *Remotes) decode(w http.ResponseWriter, r *api.Request) (remote.Endpoint, remote.Options, error) {
+func (h *Remotes) decode(w http.ResponseWriter, r *api.Request) (remote.Patch, error) {
 	if h.Kind == remote.Source {
 		var body sourceRequest
 		err := r.ReadJSON(w, &body)
-		return body.Endpoint, remote.Options{OnDemand: body.OnDemand}, err
+		return remote.Patch{URL: body.URL, Secret: body.Secret, Fingerprint: body.Fingerprint, OnDemand: body.OnDemand}, err
 	}
-	body := destinationRequest{Enabled: true}
+	var body destinationRequest
 	err := r.ReadJSON(w, &body)
-	return body.Endpoint, remote.Options{Publication: body.Publication, Disabled: !body.Enabled}, err
+	return remote.Patch{URL: body.URL, Secret: body.Secret, Fingerprint: body.Fingerprint, Publication: body.Publication, Enabled: body.Enabled}, err
 }
 
-func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
-	endpoint, options, err := h.decode(w, r)
+// readChange returns the body of a PUT or PATCH, if the caller may store it.
+func (h *Remotes) readChange(w http.ResponseWriter, r *api.Request) (remote.Patch, error) {
+	change, err := h.decode(w, r)
+	if err != nil {
+		return change, err
+	}
+	if err := checkNames(h.Access, r, map[string]string{"publication": change.Publication.Value}); err != nil {
+		return change, err
+	}
+	return change, h.Access.Storage.CheckSettings(r.Caller, r.Room())
+}
+
+func (h *Remotes) patch(w http.ResponseWriter, r *api.Request) error {
+	change, err := h.readChange(w, r)
 	if err != nil {
 		return err
 	}
-	if err := checkNames(h.Access, r, map[string]string{"publication": options.Publication}); err != nil {
+	info, err := h.Service.Patch(r.Context(), r.Caller, h.id(r), change)
+	if err != nil {
 		return err
 	}
-	if err := h.Access.Storage.CheckSettings(r.Caller, r.Room()); err != nil {
+	return httpx.WriteJSON(w, http.StatusOK, viewRemote(info))
+}
+
+func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
+	change, err := h.readChange(w, r)
+	if err != nil {
 		return err
 	}
+	var endpoint remote.Endpoint
+	var options remote.Options
+	change.Apply(&endpoint, &options)
 	info, created, err := h.Service.Put(r.Context(), r.Caller, h.id(r), endpoint, options)
 	if err != nil {
 		return err

@@ -8,7 +8,6 @@ package dial
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -130,35 +129,4 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 		}
 	}
 	return d.connect(ctx, network, allowed[0].String())
-}
-
-// DialTLSContext also completes a TLS handshake, and verifies the certificate for HOST. A
-// handshake that fails before the timeout returns bridge.ErrTLS.
-func (d *Dialer) DialTLSContext(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, bridge.SilenceTimeout)
-	defer cancel()
-	raw, err := d.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	host, _, _ := net.SplitHostPort(address) // DialContext has checked it
-	c := tls.Client(raw, &tls.Config{ServerName: host, RootCAs: d.roots, MinVersion: tls.VersionTLS12})
-	if err := c.HandshakeContext(ctx); err != nil {
-		_ = raw.Close()
-		return nil, cmp.Or(ctx.Err(), fmt.Errorf("%w: %s", bridge.ErrTLS, describeTLS(err)))
-	}
-	return c, nil
-}
-
-// describeTLS explains a failed handshake without quoting the certificate.
-func describeTLS(err error) string {
-	switch {
-	case errors.As(err, new(x509.HostnameError)):
-		return "the certificate is for another name"
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "the certificate's issuer is not trusted"
-	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "the certificate has expired or is invalid"
-	}
-	return "the server does not accept TLS 1.2 or 1.3 for this name"
 }

@@ -19,11 +19,11 @@ const webRTCSize, otherSize = 384 << 10, 256 << 10
 
 // connection runs one admitted connection, and returns the cause of its end. It calls started
 // when it has left its setup.
-type connection func(ctx context.Context, labels session.Labels, started func()) (cause string)
+type connection func(ctx context.Context, labels session.Labels, started func()) Fault
 
 // admit waits for a place, passes the gate and calls connect. It returns the cause of the refusal
 // or of the end.
-func (t *task) admit(ctx context.Context, failures int, connect connection) (cause string) {
+func (t *task) admit(ctx context.Context, failures int, connect connection) Fault {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	work := t.work()
@@ -36,7 +36,7 @@ func (t *task) admit(ctx context.Context, failures int, connect connection) (cau
 	err := t.s.places.take(ctx, p, t.reportWaiting)
 	t.waiting.Store(false)
 	if err != nil {
-		return causeOverloaded
+		return Fault{Cause: causeOverloaded}
 	}
 
 	pass, err := t.s.cfg.Gate.AdmitWork(ctx, work)
@@ -44,14 +44,14 @@ func (t *task) admit(ctx context.Context, failures int, connect connection) (cau
 		return t.refusalOf(err)
 	}
 	defer pass.Close()
-	cause = connect(ctx, pass.Labels, func() {
+	fault := connect(ctx, pass.Labels, func() {
 		release()
 		pass.Started()
 	})
 	if errors.Is(context.Cause(ctx), gate.ErrGaveWay) {
-		return causeOverloaded
+		return Fault{Cause: causeOverloaded}
 	}
-	return cause
+	return fault
 }
 
 // work describes the task to the gate.
@@ -77,7 +77,7 @@ func (t *task) reportWaiting() {
 }
 
 // refusalOf returns the cause for an error of the gate or the room.
-func (t *task) refusalOf(err error) string {
+func (t *task) refusalOf(err error) Fault {
 	refusal, _ := t.s.cfg.ProblemOf(err)
-	return refusal.Name
+	return Fault{Cause: refusal.Name, Detail: refusal.Title}
 }

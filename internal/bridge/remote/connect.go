@@ -7,36 +7,37 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/bridge/restream"
+	"github.com/sluicemedia/sluice/internal/bridge/dial"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 	"github.com/sluicemedia/sluice/internal/bridge/rtsp"
 	"github.com/sluicemedia/sluice/session"
 )
 
-// attempt connects once, and returns the cause of the end. It returns "" if a destination has
+// attempt connects once, and returns the cause of the end. There is none if a destination has
 // nothing to send.
-func (t *task) attempt(ctx context.Context, failures int) (cause string) {
+func (t *task) attempt(ctx context.Context, failures int) Fault {
 	if t.record.id.Kind == Source {
 		t.report(connecting, "")
 		return t.admit(ctx, failures, t.pull)
 	}
 	if err := t.s.cfg.Pusher.AwaitPublisher(ctx, t.record.id.Room, t.record.Publication, t.report); err != nil {
-		return t.causeOf(err)
+		return t.failure(err)
 	}
 	return t.admit(ctx, failures, t.push)
 }
 
 // pull is the connection of a source.
-func (t *task) pull(ctx context.Context, labels session.Labels, started func()) (cause string) {
+func (t *task) pull(ctx context.Context, labels session.Labels, started func()) Fault {
 	cfg, open := &t.s.cfg, rtc.Pull
 	if strings.HasPrefix(t.remote.URL.Scheme, bridge.RTSP) {
 		open, labels.Protocol = rtsp.Pull, bridge.RTSP
 	}
 	setup, cancel := context.WithTimeout(ctx, bridge.SilenceTimeout)
 	defer cancel()
-	reader, err := open(setup, cfg.Dialer, t.remote)
+	reader, err := open(setup, dial.Pinned(cfg.Dialer, t.remote.Fingerprint), t.remote)
+	t.logins.record(err)
 	if err != nil {
-		return t.causeOf(err)
+		return t.failure(err)
 	}
 	ended, err := cfg.Ingest(ctx, labels, reader, func() {
 		started()
@@ -45,11 +46,11 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	if err != nil {
 		return t.refusalOf(err)
 	}
-	return string(cmp.Or(ended, session.CausePeerClosed))
+	return Fault{Cause: string(cmp.Or(ended, session.CausePeerClosed))}
 }
 
 // push is the connection of a destination.
-func (t *task) push(ctx context.Context, labels session.Labels, started func()) (cause string) {
+func (t *task) push(ctx context.Context, labels session.Labels, started func()) Fault {
 	report := func(state, cause string) {
 		t.report(state, cause)
 		if state != connecting {
@@ -59,13 +60,13 @@ func (t *task) push(ctx context.Context, labels session.Labels, started func()) 
 	to := t.remote
 	to.Account = memory.AccountOf(labels.Value)
 	if err := t.s.cfg.Pusher.Push(ctx, t.record.id.Room, t.record.Publication, to, report); err != nil {
-		return t.causeOf(err)
+		return t.failure(err)
 	}
-	return ""
+	return Fault{}
 }
 
-// causeOf logs the error of an adapter, which contains no secret, and returns its cause.
-func (t *task) causeOf(err error) string {
+// failure logs the error of an adapter with its addresses, and describes it.
+func (t *task) failure(err error) Fault {
 	t.s.cfg.Log.Debug("connection to another server failed", "room", t.record.id.Room, "target", t.record.Target, "err", err)
-	return restream.CauseOf(err)
+	return faultOf(err)
 }

@@ -74,11 +74,17 @@ type Options struct {
 	OnDemand    bool   `json:"on_demand,omitempty"`   // of a source; room.HasOnDemandSource reads it too
 	Publication string `json:"publication,omitempty"` // of a destination; "" for the program
 	Disabled    bool   `json:"disabled,omitempty"`    // of a destination
+	Fingerprint string `json:"fingerprint,omitempty"` // see bridge.Remote
 }
+
+var fingerprintSyntax = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 func (o Options) validate() error {
 	if o.Publication != "" && !name.Valid(o.Publication) {
 		return problem.InvalidField("publication must be the name of a publication, or null for the program.")
+	}
+	if o.Fingerprint != "" && !fingerprintSyntax.MatchString(o.Fingerprint) {
+		return problem.InvalidField("fingerprint must be the SHA-256 of the certificate: 64 hexadecimal digits, with or without colons.")
 	}
 	return nil
 }
@@ -90,6 +96,9 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 	}
 	if e.URL == "" || len(e.URL) > maxURL {
 		return nil, "", problem.Newf("invalid-url", "url must have 1 to %d bytes.", maxURL)
+	}
+	if !strings.Contains(e.URL, "://") {
+		return nil, "", problem.Newf("invalid-url", "url must begin with one of %s://.", strings.Join(k.Schemes(), "://, "))
 	}
 	// A # in a password would make its beginning the port, which is shown. The usual stream
 	// IDs of SRT begin with one.
@@ -110,8 +119,8 @@ func (e Endpoint) parse(k Kind) (u *url.URL, address string, err error) {
 		return nil, "", problem.Newf("invalid-url", "url needs a host.")
 	case err != nil || number == 0:
 		return nil, "", problem.Newf("invalid-url", "url needs a port from 1 to 65535.")
-	case strings.HasPrefix(u.Scheme, "rtmp") && strings.Trim(u.Path, "/") == "":
-		return nil, "", problem.Newf("invalid-url", "An RTMP URL needs a path, such as /live.")
+	case strings.HasPrefix(u.Scheme, "rtmp") && strings.Trim(u.Path, "/") == "" && e.Secret == "":
+		return nil, "", problem.Newf("invalid-url", "An RTMP URL needs a path, such as /live/KEY, or the stream key as secret.")
 	case u.Scheme == "srt" && e.Secret != "" && (len(e.Secret) < minPassphrase || len(e.Secret) > maxPassphrase):
 		return nil, "", problem.InvalidField("secret, the passphrase of SRT, must have %d to %d bytes.", minPassphrase, maxPassphrase)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -16,7 +17,7 @@ import (
 // resolveTimeout limits the check of a new URL's host name. Each connection checks it again.
 const resolveTimeout = 2 * time.Second
 
-// creatorVersion is the registry version of a record with a creator.
+// creatorVersion is the registry version of a record with a creator or a fingerprint.
 const creatorVersion = 4
 
 // record is the value of a source or destination in the registry.
@@ -59,12 +60,16 @@ type Info struct {
 	Sealed  bool
 	Creator string // the identity that stored it, or ""
 	Node    string // the room's owner, or ""
+	Warning string // about the URL or the secret, or ""
 }
 
 func (s *Service) describe(r record) Info {
 	info := Info{ID: r.id, Options: r.Options, Status: Status{State: idle}, Target: r.Target, Sealed: r.Sealed != nil, Creator: r.Creator}
+	if e, err := s.cfg.Key.open(r); err == nil {
+		info.Warning = e.warning(r.id.Kind)
+	}
 	if owner, remote := s.cfg.Node.RemoteOwner(r.id.Room); remote { // otherwise it would have served the request
-		info.Node, info.Status = owner, Status{retrying, causeCutOff}
+		info.Node, info.Status = owner, Status{retrying, Fault{Cause: causeCutOff}}
 		return info
 	}
 	if s.cfg.Node.Owns(r.id.Room) {
@@ -79,14 +84,23 @@ func (s *Service) describe(r record) Info {
 // Put creates or replaces a source or destination. Unchanged settings keep their connection and
 // their creator.
 func (s *Service) Put(ctx context.Context, creator access.Principal, id ID, e Endpoint, o Options) (_ Info, created bool, err error) {
-	r := record{id: id, Endpoint: e, Options: o, Creator: creator.Identity, Holder: creator.HolderName(id.Room)}
-	r.Target, err = s.check(ctx, r)
+	r, err := s.check(ctx, record{id: id, Endpoint: e, Options: o})
 	if err != nil {
 		return Info{}, false, err
 	}
+	return s.store(ctx, creator, r)
+}
+
+// store writes a checked record. If it has a revision, that must be the stored one.
+func (s *Service) store(ctx context.Context, creator access.Principal, r record) (_ Info, created bool, err error) {
+	id := r.id
+	r.Creator, r.Holder = creator.Identity, creator.HolderName(id.Room)
 	item, exists := s.cfg.Node.Registry.Item(id.Kind.item(), id.Room, id.Name)
-	if old := decode(id.Kind, item); exists && old.Options == o && (old.Sealed != nil) == (s.cfg.Key != nil) {
-		if stored, _ := s.cfg.Key.open(old); stored == e {
+	if old := decode(id.Kind, item); exists && old.Options == r.Options && (old.Sealed != nil) == (s.cfg.Key != nil) {
+		if stored, _ := s.cfg.Key.open(old); stored == r.Endpoint {
+			if t := s.supervisor(id.Room).task(id); t != nil {
+				signal(t.logins.resume)
+			}
 			return s.describe(old), false, nil
 		}
 	}
@@ -113,41 +127,46 @@ func (s *Service) write(ctx context.Context, r record) (cluster.Item, error) {
 	if err != nil {
 		return cluster.Item{}, err
 	}
-	item := cluster.Item{Kind: r.id.Kind.item(), Room: r.id.Room, Name: r.id.Name, Value: value}
-	if r.Holder != "" {
+	item := cluster.Item{Kind: r.id.Kind.item(), Room: r.id.Room, Name: r.id.Name, Value: value, Revision: r.revision}
+	if r.Holder != "" || r.Fingerprint != "" {
 		item.Version = creatorVersion
 	}
 	return s.cfg.Node.Registry.PutItem(ctx, cluster.Request{}, item)
 }
 
-// check validates a new record and returns its target.
-func (s *Service) check(ctx context.Context, r record) (target string, err error) {
+// check validates a new record and returns it normalized, with its target.
+func (s *Service) check(ctx context.Context, r record) (record, error) {
+	r.normalize()
 	if !name.Valid(r.id.Name) {
-		return "", problem.New("not-found")
+		return r, problem.New("not-found")
 	}
 	room, err := s.room(r.id.Room)
 	if err != nil {
-		return "", err
+		return r, err
 	}
 	if room.E2EE {
-		return "", problem.Newf("room-encrypted", "A room with e2ee cannot have a %s, because the node does not have the media keys.", r.id.Kind)
+		return r, problem.Newf("room-encrypted", "A room with e2ee cannot have a %s, because the node does not have the media keys.", r.id.Kind)
 	}
 	if err := r.validate(); err != nil {
-		return "", err
+		return r, err
 	}
 	u, address, err := r.parse(r.id.Kind)
 	if err != nil {
-		return "", err
+		return r, err
 	}
 	if maySplitPassword(u) {
-		return "", errMalformedURL
+		return r, errMalformedURL
+	}
+	if r.Fingerprint != "" && !strings.HasSuffix(u.Scheme, "s") {
+		return r, problem.InvalidField("fingerprint needs a URL with TLS: rtsps, rtmps or https.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if _, err := s.cfg.Dialer.Resolve(ctx, address); errors.Is(err, bridge.ErrAddress) {
-		return "", problem.New("address-not-allowed")
+		return r, problem.New("address-not-allowed")
 	}
-	return u.Scheme + "://" + address, nil
+	r.Target = u.Scheme + "://" + address
+	return r, nil
 }
 
 func (s *Service) room(name string) (cluster.Room, error) {

@@ -18,27 +18,6 @@ const (
 	stableTime = 10 * time.Second
 )
 
-// Values of Status.State.
-const (
-	idle       = "idle"
-	connecting = "connecting"
-	live       = "live"
-	retrying   = "retrying"
-)
-
-// Causes that keep a task from running. Those of connections come from other packages.
-const (
-	causeKey        = "secret-key"
-	causeInvalidURL = "invalid-url" // stored by a later release
-	causeEncrypted  = "room-encrypted"
-	causeCutOff     = "cut-off"
-	causeDraining   = "draining"
-	causeOverloaded = "overloaded"
-)
-
-// Status says what a source or destination does, and what is wrong with it.
-type Status struct{ State, Cause string }
-
 // task keeps one revision of a source or destination connected, between start and stop.
 type task struct {
 	s         *Service
@@ -47,6 +26,7 @@ type task struct {
 	unusable  string       // the cause if there is no remote
 	requested atomic.Int64 // time of the last Demand, in Unix nanoseconds
 	waiting   atomic.Bool  // for a place; see reportWaiting
+	logins    logins
 
 	// Only the supervisor uses these.
 	used    time.Time          // when supervisor.wanted last needed it
@@ -59,13 +39,13 @@ type task struct {
 }
 
 func newTask(s *Service, r record) *task {
-	t := &task{s: s, record: r, current: Status{State: idle}}
+	t := &task{s: s, record: r, current: Status{State: idle}, logins: logins{resume: make(chan struct{}, 1)}}
 	if e, err := s.cfg.Key.open(r); err != nil {
 		t.unusable = causeKey
 	} else if u, _, err := e.parse(r.id.Kind); err != nil {
 		t.unusable = causeInvalidURL
 	} else {
-		t.remote = bridge.Remote{URL: u, Secret: e.Secret}
+		t.remote = bridge.Remote{URL: u, Secret: e.Secret, Fingerprint: r.Fingerprint}
 	}
 	return t
 }
@@ -87,20 +67,20 @@ func (t *task) stop() {
 }
 
 func (t *task) run(ctx context.Context) {
-	for failures := 0; ; {
-		cause := t.attempt(ctx, failures)
+	for failures := 0; t.logins.await(ctx, t.reportFault) == nil; {
+		fault := t.attempt(ctx, failures)
 		if ctx.Err() != nil {
 			return
 		}
-		if cause == "" || t.isStable() {
+		if fault.Cause == "" || t.isStable() {
 			failures = 0
 		}
-		if cause == "" {
+		if fault.Cause == "" {
 			t.report(idle, "")
 		} else {
 			failures++
 			t.s.failures[t.record.id.Kind].Add(1)
-			t.report(retrying, cause)
+			t.reportFault(retrying, fault)
 		}
 		if retry.Sleep(ctx, max(minBackoff, retry.Backoff(minBackoff, maxBackoff, failures))) != nil {
 			return
@@ -116,19 +96,22 @@ func (t *task) isStable() bool {
 
 func (t *task) status() Status {
 	if t.waiting.Load() {
-		return Status{retrying, causeOverloaded}
+		return Status{retrying, Fault{Cause: causeOverloaded}}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.current
 }
 
-// report sets the status and announces a change. A task stays retrying during its further
+// report is reportFault for a cause without an error.
+func (t *task) report(state, cause string) { t.reportFault(state, Fault{Cause: cause}) }
+
+// reportFault sets the status and announces a change. A task stays retrying during its further
 // attempts, so that the cause remains visible and an outage is one event.
-func (t *task) report(state, cause string) {
+func (t *task) reportFault(state string, f Fault) {
 	t.mu.Lock()
-	next := Status{state, cause}
-	if next == t.current || state == connecting && t.current.State == retrying {
+	before, next := t.current, Status{state, f}
+	if next == before || next == (Status{State: connecting}) && before.State == retrying {
 		t.mu.Unlock()
 		return
 	}
@@ -146,9 +129,11 @@ func (t *task) report(state, cause string) {
 	if id.Kind == Destination {
 		kind = events.DestinationChanged
 	}
-	if cause != "" {
-		data.Cause, write = &cause, (*slog.Logger).Warn
+	if f.Cause != "" {
+		data.Cause, write = &f.Cause, (*slog.Logger).Warn
 	}
-	write(cfg.Log, string(id.Kind)+" changed", "room", id.Room, "name", id.Name, "target", t.record.Target, "state", state, "cause", cause)
-	cfg.Publish(id.Room, kind, data)
+	write(cfg.Log, string(id.Kind)+" changed", "room", id.Room, "name", id.Name, "target", t.record.Target, "state", state, "cause", f.Cause, "detail", f.Detail)
+	if state != before.State || f.Cause != before.Cause { // viewers get the event, so it has no detail
+		cfg.Publish(id.Room, kind, data)
+	}
 }

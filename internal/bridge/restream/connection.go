@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/dial"
 )
 
 const (
@@ -33,7 +34,7 @@ func (c *connection) run(ctx context.Context, d *destination) error {
 	writing := d.remote.Account.Part(memory.Queues)
 	defer writing.Close()
 	setup, cancel := context.WithTimeout(ctx, connectTimeout)
-	w, err := d.push(setup, d.Dialer, d.remote, c.audio, c.video)
+	w, err := d.push(setup, dial.Pinned(d.Dialer, d.remote.Fingerprint), d.remote, c.audio, c.video)
 	cancel()
 	if err != nil {
 		return fmt.Errorf("connecting: %w", err)

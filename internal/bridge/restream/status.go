@@ -35,6 +35,8 @@ func CauseOf(err error) string {
 		return "address-not-allowed"
 	case errors.Is(err, bridge.ErrUnauthorized):
 		return "unauthorized"
+	case errors.Is(err, bridge.ErrRefused):
+		return "refused"
 	case errors.Is(err, bridge.ErrTLS):
 		return "tls"
 	case errors.Is(err, bridge.ErrMalformed):

@@ -19,7 +19,6 @@ import (
 	"github.com/pion/transport/v4/stdnet"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -57,9 +56,7 @@ func newConnection(ctx context.Context, d bridge.Dialer, media *webrtc.MediaEngi
 		_, err := d.Resolve(life, peer.String())
 		return err == nil
 	}}
-	if simulated, ok := d.(interface{ Env() *env.Env }); ok {
-		mux.env = simulated.Env()
-	}
+	mux.env = bridge.EnvOf(d)
 	settings := webrtc.SettingEngine{LoggerFactory: silentLogs(), BufferFactory: c.newBuffer}
 	settings.SetICEUDPMux(mux)
 	settings.SetNet(&stdnet.Net{}) // without interfaces, on which ICE could open other sockets

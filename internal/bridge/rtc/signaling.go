@@ -111,7 +111,7 @@ func redact(err error) error {
 		if e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden {
 			return fmt.Errorf("%w (status %d)", bridge.ErrUnauthorized, e.Status)
 		}
-		return &session.ResponseError{Status: e.Status, RetryAfter: e.RetryAfter}
+		return fmt.Errorf("%w: %w", bridge.ErrRefused, &session.ResponseError{Status: e.Status, RetryAfter: e.RetryAfter})
 	}
 	if errors.As(err, new(*url.Error)) {
 		return errHTTP

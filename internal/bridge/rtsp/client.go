@@ -75,8 +75,13 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string {
-	return fmt.Sprintf("the server responded to %s with status %d", e.method, e.status)
+	return fmt.Sprintf("the server responded to %s with status %d (%s)", e.method, e.status, cmp.Or(base.StatusMessages[e.status], "unknown"))
 }
+
+func (e *statusError) Unwrap() error { return bridge.ErrRefused }
+
+// ErrPassword means that the server has rejected a login. Cameras count those.
+var ErrPassword = fmt.Errorf("%w: the user or password is wrong", bridge.ErrUnauthorized)
 
 func connect(ctx context.Context, d bridge.Dialer, u *url.URL) (*client, error) {
 	dial, port := d.DialContext, "554"
@@ -108,12 +113,25 @@ func (c *client) do(method base.Method, u *base.URL, h base.Header) (*base.Respo
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", method, err)
-	case res.StatusCode == base.StatusUnauthorized || res.StatusCode == base.StatusForbidden:
-		return nil, bridge.ErrUnauthorized
+	case res.StatusCode == base.StatusUnauthorized:
+		return nil, c.loginError()
+	case res.StatusCode == base.StatusForbidden:
+		return nil, fmt.Errorf("%w: the user lacks the right to this stream, or is locked out", bridge.ErrUnauthorized)
 	case res.StatusCode != base.StatusOK:
 		return nil, &statusError{method, res.StatusCode, header(res, "Location")}
 	}
 	return res, nil
+}
+
+// loginError explains the status 401.
+func (c *client) loginError() error {
+	switch {
+	case c.authorizer.Load() != nil:
+		return ErrPassword
+	case c.user == nil:
+		return fmt.Errorf("%w: it needs a user and a password", bridge.ErrUnauthorized)
+	}
+	return fmt.Errorf("%w: it offers no supported kind of login", bridge.ErrUnauthorized)
 }
 
 func (c *client) roundTrip(method base.Method, u *base.URL, h base.Header) (*base.Response, error) {

@@ -144,6 +144,6 @@ func rejectionError(code packet.HandshakeType) error {
 	case rejectPeer, rejectBadSecret, rejectUnsecure, 1000 + http.StatusUnauthorized, 1000 + http.StatusForbidden:
 		return fmt.Errorf("%w: rejection %d", bridge.ErrUnauthorized, uint32(code))
 	default:
-		return fmt.Errorf("the server refused the connection: rejection %d", uint32(code))
+		return fmt.Errorf("%w: rejection %d", bridge.ErrRefused, uint32(code))
 	}
 }

@@ -73,12 +73,12 @@ export function remoteState({ enabled, state, cause }) {
 
 /** @param {HTMLElement} row @param {API.Remote} remote */
 function drawRemote(row, remote) {
-  const { name, target, publication, on_demand: onDemand, enabled, node } = remote;
+  const { name, target, publication, on_demand: onDemand, enabled, node, detail, warning } = remote;
   setText(find(row, '.name'), name);
   setText(find(row, '.identity'), target);
   const { tone, text } = remoteState(remote);
   drawPill(find(row, '.pill'), tone, text);
-  const details = [onDemand && 'on demand', enabled !== undefined && `sends ${publication || 'the program'}`, node && `on node ${node}`];
+  const details = [onDemand && 'on demand', enabled !== undefined && `sends ${publication || 'the program'}`, node && `on node ${node}`, detail, warning];
   setText(find(row, '.what'), details.filter(Boolean).join(' · '));
 }
 

@@ -17,12 +17,14 @@ var requiredToken = map[string]string{
 	"GET /v1/rooms/:room/sources/:publication":    "admin-key-1",
 	"HEAD /v1/rooms/:room/sources/:publication":   "admin-key-1",
 	"PUT /v1/rooms/:room/sources/:publication":    "admin-key-1",
+	"PATCH /v1/rooms/:room/sources/:publication":  "admin-key-1",
 	"DELETE /v1/rooms/:room/sources/:publication": "admin-key-1",
 	"GET /v1/rooms/:room/destinations":            "admin-key-1",
 	"HEAD /v1/rooms/:room/destinations":           "admin-key-1",
 	"GET /v1/rooms/:room/destinations/:name":      "admin-key-1",
 	"HEAD /v1/rooms/:room/destinations/:name":     "admin-key-1",
 	"PUT /v1/rooms/:room/destinations/:name":      "admin-key-1",
+	"PATCH /v1/rooms/:room/destinations/:name":    "admin-key-1",
 	"DELETE /v1/rooms/:room/destinations/:name":   "admin-key-1",
 
 	// These need an identity, which static keys lack: see TestAccessMatrix and TestCallPermissions.

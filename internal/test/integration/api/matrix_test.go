@@ -103,10 +103,12 @@ var accessMatrix = map[string]string{
 	"GET /v1/rooms/:room/sources":                 forAdmins,
 	"GET /v1/rooms/:room/sources/:publication":    forAdmins,
 	"PUT /v1/rooms/:room/sources/:publication":    forAdmins,
+	"PATCH /v1/rooms/:room/sources/:publication":  forAdmins,
 	"DELETE /v1/rooms/:room/sources/:publication": forAdmins,
 	"GET /v1/rooms/:room/destinations":            forAdmins,
 	"GET /v1/rooms/:room/destinations/:name":      forAdmins,
 	"PUT /v1/rooms/:room/destinations/:name":      forAdmins,
+	"PATCH /v1/rooms/:room/destinations/:name":    forAdmins,
 	"DELETE /v1/rooms/:room/destinations/:name":   forAdmins,
 
 	// These hide the items of other rooms: see TestUndoRevocationPermissions and

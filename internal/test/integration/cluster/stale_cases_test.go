@@ -170,6 +170,8 @@ func staleCases() []staleCase {
 
 		{route: "PUT /v1/rooms/:room/sources/:publication", missed: steps{create}, send: followerGets(source.request, source.body, 201), then: steps{leaderGets("GET "+room+"/sources/a", "")}},
 		{route: "PUT /v1/rooms/:room/sources/:publication", name: "deleted", before: steps{create, source}, missed: steps{leaderGets("DELETE "+room+"/sources/a", "")}, send: followerGets(source.request, source.body, 201)},
+		{route: "PATCH /v1/rooms/:room/sources/:publication", missed: steps{create, source}, send: followerGets("PATCH "+room+"/sources/a", `{"secret":"s"}`, 200)},
+		{route: "PATCH /v1/rooms/:room/sources/:publication", name: "deleted", before: steps{create, source}, missed: steps{leaderGets("DELETE "+room+"/sources/a", "")}, send: followerGets("PATCH "+room+"/sources/a", `{"secret":"s"}`, 404)},
 		{route: "PUT /v1/rooms/:room/sources/:publication", name: "encrypted", before: steps{create}, missed: steps{patch(`{"e2ee":true}`)}, send: followerGets(source.request, source.body, 409)},
 		{route: "PATCH /v1/rooms/:room", name: "new source", before: steps{create}, missed: steps{source}, send: followerGets("PATCH "+room, `{"e2ee":true}`, 409)},
 		{
@@ -178,6 +180,8 @@ func staleCases() []staleCase {
 		},
 		{route: "PUT /v1/rooms/:room/destinations/:name", missed: steps{create}, send: followerGets(destination.request, destination.body, 201), then: steps{leaderGets("GET "+room+"/destinations/a", "")}},
 		{route: "PUT /v1/rooms/:room/destinations/:name", name: "deleted", before: steps{create, destination}, missed: steps{leaderGets("DELETE "+room+"/destinations/a", "")}, send: followerGets(destination.request, destination.body, 201)},
+		{route: "PATCH /v1/rooms/:room/destinations/:name", missed: steps{create, destination}, send: followerGets("PATCH "+room+"/destinations/a", `{"secret":"s"}`, 200)},
+		{route: "PATCH /v1/rooms/:room/destinations/:name", name: "deleted", before: steps{create, destination}, missed: steps{leaderGets("DELETE "+room+"/destinations/a", "")}, send: followerGets("PATCH "+room+"/destinations/a", `{"secret":"s"}`, 404)},
 		{route: "PUT /v1/rooms/:room/destinations/:name", name: "encrypted", before: steps{create}, missed: steps{patch(`{"e2ee":true}`)}, send: followerGets(destination.request, destination.body, 409)},
 		{route: "PATCH /v1/rooms/:room", name: "new destination", before: steps{create}, missed: steps{destination}, send: followerGets("PATCH "+room, `{"e2ee":true}`, 409)},
 		{

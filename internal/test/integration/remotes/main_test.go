@@ -32,6 +32,8 @@ const (
 
 type remote struct {
 	Name, Target, State, Cause, Node, Creator string
+	Detail, Warning                           string
+	SeenFingerprint                           string `json:"seen_fingerprint"`
 	Sealed                                    bool
 }
 

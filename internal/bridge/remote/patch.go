@@ -1,0 +1,73 @@
+package remote
+
+import (
+	"context"
+	"errors"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+)
+
+// patchAttempts is how often a patch is applied while other changes get ahead of it.
+const patchAttempts = 8
+
+// Patch changes some settings. Null restores a default.
+type Patch struct {
+	URL, Secret, Fingerprint, Publication jsonbody.Field[string]
+	OnDemand, Enabled                     jsonbody.Field[bool]
+}
+
+// Apply changes the settings that the patch names.
+func (p Patch) Apply(e *Endpoint, o *Options) {
+	p.URL.Apply(&e.URL)
+	p.Secret.Apply(&e.Secret)
+	p.Fingerprint.Apply(&o.Fingerprint)
+	p.Publication.Apply(&o.Publication)
+	p.OnDemand.Apply(&o.OnDemand)
+	if p.Enabled.Set {
+		o.Disabled = !p.Enabled.Null && !p.Enabled.Value
+	}
+}
+
+// Patch changes a source or destination. It does not send a stored secret to another server,
+// where the caller could read it.
+func (s *Service) Patch(ctx context.Context, caller access.Principal, id ID, p Patch) (info Info, err error) {
+	if _, err := s.room(id.Room); err != nil {
+		return Info{}, err
+	}
+	for range patchAttempts {
+		info, err = s.patchOnce(ctx, caller, id, p)
+		if !errors.Is(err, cluster.ErrConflict) {
+			break
+		}
+		if err := s.cfg.Node.CatchUp(ctx); err != nil {
+			return Info{}, err
+		}
+	}
+	return info, err
+}
+
+func (s *Service) patchOnce(ctx context.Context, caller access.Principal, id ID, p Patch) (Info, error) {
+	item, exists := s.cfg.Node.Registry.Item(id.Kind.item(), id.Room, id.Name)
+	if !exists {
+		return Info{}, id.notFound()
+	}
+	old := decode(id.Kind, item)
+	endpoint, err := s.cfg.Key.open(old)
+	if err != nil && (!p.URL.Set || !p.Secret.Set) {
+		return Info{}, problem.InvalidField("url and secret are needed again, because %v.", err)
+	}
+	r := record{id: id, revision: old.revision, Endpoint: endpoint, Options: old.Options}
+	p.Apply(&r.Endpoint, &r.Options)
+	r, err = s.check(ctx, r)
+	if err != nil {
+		return Info{}, err
+	}
+	if !p.Secret.Set && r.Secret != "" && r.Target != old.Target {
+		return Info{}, problem.InvalidField("secret is needed again when the scheme, host or port changes. Send null for none.")
+	}
+	info, _, err := s.store(ctx, caller, r)
+	return info, err
+}

@@ -1,0 +1,160 @@
+package remotes_test
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/camera"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+)
+
+func TestPatchKeepsTheSecret(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		key := filepath.Join(t.TempDir(), "key")
+		fixture.WriteFile(t, key, strings.Repeat("k", 32))
+		cam := startCamera(t, camera.Config{User: "admin", Password: "right"})
+		n := startNode(t, func(c *gateway.Config) { c.SecretKeyFile = key })
+		send(t, n, "PATCH", source, `{}`, 404)
+		send(t, n, "PUT", source, `{"url":"rtsp://admin@127.0.0.1/a","secret":"right","on_demand":true}`, 201)
+		send(t, n, "PATCH", source, `{"url":"rtsp://admin@127.0.0.1:554/b","on_demand":null}`, 200)
+		if !await(t, n, source, "live", "").Sealed {
+			t.Error("the source is no longer sealed")
+		}
+		for _, url := range []string{"rtsp://admin@127.0.0.1:555/b", "rtsps://admin@127.0.0.1:554/b", "rtsp://admin@camera.test/b"} {
+			send(t, n, "PATCH", source, `{"url":"`+url+`"}`, 422)
+		}
+		send(t, n, "PATCH", source, `{}`, 200)
+		wantConnections(t, cam, time.Second, 1, 1)
+		send(t, n, "PATCH", source, `{"url":"rtsp://127.0.0.1:555/b","secret":null}`, 200)
+		if got := await(t, n, source, "retrying", "unreachable").Detail; got == "" || strings.Contains(got, "127.") {
+			t.Errorf("got the detail %q, want one without addresses", got)
+		}
+	})
+}
+
+func TestConcurrentPatchesAllApply(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := startNode(t)
+		send(t, n, "PUT", destination, toPlatform, 201)
+		changes := []string{`"enabled":false`, `"publication":"side"`}
+		var wg sync.WaitGroup
+		for _, change := range changes {
+			wg.Go(func() { n.Do(t, "PATCH", destination, fixture.AsJSON, "{"+change+"}") })
+		}
+		wg.Wait()
+		for _, change := range changes {
+			if got := send(t, n, "GET", destination, "", 200).Body; !strings.Contains(got, change) {
+				t.Errorf("got %s, want %s in it", got, change)
+			}
+		}
+	})
+}
+
+func TestWrongPasswordIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{User: "admin", Password: "right"}), startNode(t)
+		send(t, n, "PUT", source, `{"url":"rtsp://admin@127.0.0.1/a","secret":"wrong","on_demand":true}`, 201)
+		for range 3 { // each viewer starts the source again
+			v := gatewaytest.View(t, n.LocalURL(), "yard", fixture.CodecNamed(t, "H264"))
+			await(t, n, source, "retrying", "unauthorized")
+			v.Close(t)
+			await(t, n, source, "idle", "")
+		}
+		gatewaytest.View(t, n.LocalURL(), "yard", fixture.CodecNamed(t, "H264"))
+		wantConnections(t, cam, time.Minute, 0, 2)
+		send(t, n, "PATCH", source, `{}`, 200)
+		wantConnections(t, cam, time.Minute, 0, 3)
+		send(t, n, "PATCH", source, `{"secret":"right"}`, 200)
+		await(t, n, source, "live", "")
+	})
+}
+
+func TestFingerprintOfACamera(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		certFile, keyFile := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+		fixture.WriteCertificate(t, certFile, keyFile, "recorder.test")
+		pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, err := sim.ClientEnv(t).ListenTCP("127.0.0.1:322")
+		if err != nil {
+			t.Fatal(err)
+		}
+		camera.Start(t, tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}}), camera.Config{})
+		n, sum := startNode(t), sha256.Sum256(pair.Certificate[0])
+		send(t, n, "PUT", source, `{"url":"rtsps://127.0.0.1/a"}`, 201)
+		for _, wrong := range []string{"", strings.Repeat("00", 32)} {
+			send(t, n, "PATCH", source, `{"fingerprint":"`+wrong+`"}`, 200)
+			if got, want := await(t, n, source, "retrying", "tls"), fmt.Sprintf("%x", sum); got.SeenFingerprint != want || !strings.Contains(got.Detail, want) {
+				t.Errorf("got %+v, want the fingerprint %s", got, want)
+			}
+		}
+		send(t, n, "PATCH", source, `{"fingerprint":"abcd"}`, 422)
+		send(t, n, "PATCH", source, `{"fingerprint":"`+strings.ReplaceAll(fmt.Sprintf("% X", sum), " ", ":")+`"}`, 200)
+		await(t, n, source, "live", "")
+		send(t, n, "PATCH", source, permanent, 422) // without TLS
+	})
+}
+
+func TestFingerprintOfAPlatform(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		startCamera(t, camera.Config{})
+		fixture.Start(t, fixture.WithCertificate(t), func(c *gateway.Config) { c.RTMP = platformAddress })
+		n := startNode(t)
+		send(t, n, "PUT", source, permanent, 201)
+		send(t, n, "PUT", destination, strings.Replace(toPlatform, "rtmp", "rtmps", 1), 201)
+		send(t, n, "PATCH", destination, `{"fingerprint":"`+await(t, n, destination, "retrying", "tls").SeenFingerprint+`"}`, 200)
+		await(t, n, destination, "live", "")
+	})
+}
+
+func TestRefusalIsNotUnreachable(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		other, n := fixture.Start(t, func(c *gateway.Config) { c.RTSP = cameraAddress }), startNode(t)
+		for i, url := range []string{"rtsp://" + cameraAddress + "/none", other.LocalURL() + "/no/such/path"} {
+			path := fmt.Sprint(source, i)
+			send(t, n, "PUT", path, `{"url":"`+url+`"}`, 201)
+			if got := await(t, n, path, "retrying", "refused").Detail; !strings.Contains(got, "404") {
+				t.Errorf("%s: got the detail %q, want the status in it", url, got)
+			}
+		}
+	})
+}
+
+func TestPastedSettings(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := startNode(t)
+		for _, c := range []struct{ path, url, secret, want string }{
+			{source, " rtsp://admin@127.0.0.1/a \n", "password\r\n", `"warning":null`},
+			{source, "127.0.0.1:554/a", "", "must begin with"},
+			{source, "rtsp://127.0.0.1/a", "password", "no user"},
+			{source, "rtsp://admin@127.0.0.1/a", "password ", "with a space"},
+			{destination, "rtmps://127.0.0.1", " key ", `"warning":null`},
+			{destination, "rtmp://127.0.0.1/live/key", "", `"warning":null`},
+			{destination, "rtmp://127.0.0.1/live", "/key", "with a slash"},
+			{destination, "rtmp://127.0.0.1/live/", "", "no stream key"},
+			{destination, "srt://user@127.0.0.1:9000", "", "does not use the user"},
+		} {
+			if a := n.DoJSON(t, "PUT", c.path, "", fmt.Sprintf(`{"url":%q,"secret":%q}`, c.url, c.secret)); !strings.Contains(a.Body, c.want) {
+				t.Errorf("%+v: got %d %s", c, a.StatusCode, a.Body)
+			}
+		}
+	})
+}
