@@ -6,6 +6,9 @@ import "time"
 const (
 	AAC = "AAC"
 	MP3 = "MP3" // MPEG-1 or MPEG-2 audio of any layer
+	L16 = "L16" // 16-bit PCM, big-endian
+	// G726 is followed by the rate in kbit/s: 16, 24, 32 or 40. Samples begin at the highest bit.
+	G726 = "G726-"
 )
 
 const (

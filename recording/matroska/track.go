@@ -19,9 +19,10 @@ const opusPreRoll = 80 * time.Millisecond
 
 // Codecs that only streams use.
 const (
-	l16 = "L16" // uncompressed audio (RFC 3551 section 4.5.11)
-	aac = "AAC"
-	mp3 = "MP3"
+	l16  = "L16" // uncompressed audio (RFC 3551 section 4.5.11)
+	aac  = "AAC"
+	mp3  = "MP3"
+	g726 = "G726-" // followed by the rate in kbit/s
 )
 
 // codecIDs maps codecs to their IDs in the Matroska codec registry.
@@ -38,6 +39,10 @@ var codecIDs = map[string]string{
 	l16:         "A_PCM/INT/BIG",
 	aac:         "A_AAC",
 	mp3:         "A_MPEG/L3",
+	g726 + "16": "A_MS/ACM",
+	g726 + "24": "A_MS/ACM",
+	g726 + "32": "A_MS/ACM",
+	g726 + "40": "A_MS/ACM",
 }
 
 // waveFormats describe the codecs that Matroska knows only by their WAVE format tags. G.722 is
@@ -46,6 +51,10 @@ var waveFormats = map[string]struct{ tag, rate, bits uint32 }{
 	frames.PCMU: {0x0007, 8000, 8},
 	frames.PCMA: {0x0006, 8000, 8},
 	frames.G722: {0x028F, 16000, 4},
+	g726 + "16": {0x0045, 8000, 2},
+	g726 + "24": {0x0045, 8000, 3},
+	g726 + "32": {0x0045, 8000, 4},
+	g726 + "40": {0x0045, 8000, 5},
 }
 
 // appendTracks appends a TrackEntry for each track. durations holds the typical frame
@@ -84,7 +93,7 @@ func appendTrack(b []byte, number int, t frames.Track, duration time.Duration) (
 			return nil, err
 		}
 		b = appendAudio(appendOpus(b, head), t, 48000)
-	case frames.PCMU, frames.PCMA, frames.G722:
+	case frames.PCMU, frames.PCMA, frames.G722, g726 + "16", g726 + "24", g726 + "32", g726 + "40":
 		b = appendAudio(appendBytes(b, idCodecPrivate, waveFormat(t)), t, waveFormats[t.Codec].rate)
 	case aac:
 		b = appendAudio(appendBytes(b, idCodecPrivate, t.Config), t, t.Rate)

@@ -14,7 +14,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
-	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
@@ -36,7 +35,7 @@ const (
 	minBackoff, maxBackoff           = time.Second, 30 * time.Second
 )
 
-// converter turns AAC or MP3 into Opus, and restarts ffmpeg when it fails.
+// converter turns audio that WebRTC does not carry into Opus, and restarts ffmpeg when it fails.
 type converter struct {
 	tool    *ffmpeg.Tool
 	bitrate int
@@ -122,7 +121,7 @@ func (c *converter) convert(ctx context.Context, first bridge.Frame) error {
 // fill with a burst of silence.
 func (c *converter) feed(ctx context.Context, to io.Writer, first bridge.Frame) error {
 	format := first.Format
-	w, err := frameio.NewMatroskaWriter(to, frames.Track{Kind: "audio", Codec: format.Codec, Rate: uint32(format.Rate), Channels: format.Channels, Config: format.Config})
+	w, err := frameio.NewMatroskaWriter(to, converterTrack(format))
 	if err != nil {
 		return err
 	}
@@ -130,7 +129,7 @@ func (c *converter) feed(ctx context.Context, to io.Writer, first bridge.Frame) 
 	defer paused.Stop()
 	for f, last := first, first.PTS; sameAudio(f.Format, format) && f.PTS-last <= maxStep; {
 		last = max(last, f.PTS)
-		if err := w.Write((origin + last - first.PTS).Milliseconds(), true, f.Data); err != nil {
+		if err := w.Write((origin + last - first.PTS).Milliseconds(), true, converterData(f)); err != nil {
 			return fmt.Errorf("write to ffmpeg: %w", err)
 		}
 		paused.Reset(converterStall - time.Second) // before the watchdog blames ffmpeg

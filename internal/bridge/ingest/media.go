@@ -48,19 +48,11 @@ func (m *media) name() nameKey { return nameKey{m.labels.Room, m.labels.Publicat
 
 // codecFor returns the codec in which viewers get audio of a format, or "" if they cannot.
 func (m *media) codecFor(f *bridge.Format) string {
-	switch f.Codec {
-	case bridge.AAC, bridge.MP3:
-		if _, err := m.cfg.FFmpeg.Path(); err == nil {
-			return frames.Opus
-		}
-	case frames.Opus:
-		if f.Channels <= 2 {
-			return f.Codec
-		}
-	case frames.PCMU, frames.PCMA:
-		if f.Rate == 8000 && f.Channels <= 1 {
-			return f.Codec
-		}
+	if isForwarded(f) {
+		return f.Codec
+	}
+	if _, err := m.cfg.FFmpeg.Path(); err == nil && isConvertible(f) {
+		return frames.Opus
 	}
 	return ""
 }
@@ -68,7 +60,7 @@ func (m *media) codecFor(f *bridge.Format) string {
 func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 	if f.Format != m.audioFormat {
 		m.audioFormat, m.audioCodec = f.Format, m.codecFor(f.Format)
-		m.needsFFmpeg.Store(m.audioCodec == "" && (f.Format.Codec == bridge.AAC || f.Format.Codec == bridge.MP3))
+		m.needsFFmpeg.Store(m.audioCodec == "" && isConvertible(f.Format))
 	}
 	if m.audioCodec == "" || len(f.Data) > maxAudioFrame {
 		m.badAudio.Store(true)

@@ -45,7 +45,7 @@ func (t *track) write(pts time.Duration, data []byte) error {
 	return t.packets.WriteFrame(uint32(rtptime.NearestTicks(pts, t.rate)), data)
 }
 
-// writeAudio sends Opus as it is, and G.711 in packets of at most 20 ms. It evens out rounded or
+// writeAudio sends Opus as it is, and G.711 and G.722 in packets of at most 20 ms. It evens out rounded or
 // jittery times, which receivers would take for gaps.
 func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
 	const tolerance = 15 * time.Millisecond

@@ -69,8 +69,14 @@ func newAAC(e encoding) depacketizer {
 	}
 	a := &aac{sizeBits: length("sizelength"), indexBits: length("indexlength"), deltaBits: length("indexdeltalength")}
 	config, _ := hex.DecodeString(e.parameter("config"))
+	if len(config) == 0 {
+		config, _ = mpeg4audio.AudioSpecificConfig{Type: mpeg4audio.ObjectTypeAACLC, SampleRate: e.rate, ChannelConfig: uint8(e.channels)}.Marshal()
+	}
+	if a.sizeBits == 0 { // as in the mode AAC-hbr
+		a.sizeBits, a.indexBits, a.deltaBits = 13, 3, 3
+	}
 	a.format, a.ticks = aacFormat(config, e.rate)
-	if a.format == nil || a.sizeBits == 0 {
+	if a.format == nil {
 		return nil
 	}
 	return a

@@ -37,6 +37,7 @@ type client struct {
 	buffer   *bufio.Reader
 	messages *conn.Conn
 	user     *url.Userinfo // may be nil
+	udp      *datagrams    // nil if the media comes on conn
 
 	// Constant after the setup.
 	url               *base.URL // of the whole presentation
@@ -180,6 +181,13 @@ func (c *client) receive() (any, error) {
 	return message, err
 }
 
+// receiveAny is receive for the time when media arrives.
+func (c *client) receiveAny() (_ any, err error) {
+	defer recoverAsError(&err)
+	c.limitMessage(maxMessage)
+	return c.receive()
+}
+
 // acceptChallenge reports whether res has a challenge, which later requests then answer.
 func (c *client) acceptChallenge(res *base.Response) bool {
 	if res.StatusCode != base.StatusUnauthorized || c.user == nil {
@@ -206,6 +214,10 @@ func (c *client) setSession(res *base.Response) {
 
 // nextPacket returns the next RTP or RTCP packet, and keeps the session alive meanwhile.
 func (c *client) nextPacket() (*base.InterleavedFrame, error) {
+	receive := c.receiveAny
+	if c.udp != nil {
+		receive = c.udp.receive
+	}
 	for {
 		if now := time.Now(); !now.Before(c.nextKeepAlive) {
 			c.nextKeepAlive = now.Add(c.keepAliveInterval)
@@ -213,8 +225,7 @@ func (c *client) nextPacket() (*base.InterleavedFrame, error) {
 				return nil, err
 			}
 		}
-		c.limitMessage(maxMessage)
-		message, err := c.receive()
+		message, err := receive()
 		if err != nil {
 			return nil, err
 		}
@@ -233,6 +244,9 @@ func (c *client) nextPacket() (*base.InterleavedFrame, error) {
 func (c *client) Close() error {
 	if c.closed.Swap(true) {
 		return nil
+	}
+	if c.udp != nil {
+		defer c.udp.close()
 	}
 	if c.session != "" {
 		defer time.AfterFunc(teardownTimeout, func() { _ = c.conn.Close() }).Stop()

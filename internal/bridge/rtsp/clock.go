@@ -6,77 +6,134 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
-// Many cameras send wrong or noisy sender reports, so they count only within these limits.
 const (
-	maxStartSkew  = 15 * time.Second // a server may begin with a cached keyframe
-	maxSkew       = 900 * time.Millisecond
-	firstSkew     = 20 * time.Millisecond // the least that the first reports correct
-	toleratedSkew = 80 * time.Millisecond // the least that later ones correct
+	// maxStep is the largest step of a track's times, beyond real time, that is not a jump.
+	maxStep = time.Second
+	// slewShare is the part of video's progress by which it is moved back. More could reorder B-frames.
+	slewShare = 5
+	// probedFrames is how many frames of audio must agree on another clock rate than the SDP's.
+	probedFrames = 8
 )
 
+// usualRates are the clock rates, in Hz, with which devices stamp audio.
+var usualRates = []int64{1000, 8000, 16000, 32000, 44100, 48000, 90000}
+
+// senderReport ties a timestamp to the server's time (RFC 3550 section 6.4.1). The zero value means none.
+type senderReport struct {
+	ntp uint64
+	rtp uint32
+}
+
 // clock maps the RTP timestamps of a track to the time of the stream. A track begins at its
-// arrival time, which sender reports then correct (RFC 3550 section 6.4.1).
+// arrival time, which a synchronizer then corrects.
 type clock struct {
-	rate      int64
+	rate   int64
+	slews  bool // corrections are gradual, because no frame may be dropped
+	report senderReport
+
 	started   bool
 	timestamp uint32        // of the last packet
-	ticks     int64         // from the first packet to the last
-	offset    time.Duration // time of the first packet
+	arrived   time.Duration // likewise
+	ticks     int64         // from offset to the last packet
+	offset    time.Duration
+	stretch   float64       // the share by which ticks are longer than rate says
+	highest   time.Duration // of the uncorrected times
 
-	reportNTP uint64 // 0 without a sender report
-	reportRTP uint32
-	compared  bool          // follow has seen reports of both tracks
-	overlaps  bool          // a correction has moved the track back
-	last      time.Duration // time of the last frame that was used
+	correction, goal time.Duration
+	overlaps         bool          // a correction has moved the track back
+	last             time.Duration // time of the last frame that was used
+
+	probe rateProbe
+	drift drift
 }
 
 func (c *clock) start(timestamp uint32, at time.Duration) {
-	c.started, c.timestamp, c.offset = true, timestamp, at
+	c.started, c.timestamp, c.offset, c.arrived = true, timestamp, at, at
 }
 
-func (c *clock) advance(timestamp uint32) {
+// advance takes the next packet. Jumps of the timestamps are left to the caller, unless closesJumps is set.
+func (c *clock) advance(timestamp uint32, arrived time.Duration, closesJumps bool) {
+	step, elapsed := c.uncorrected(timestamp)-c.uncorrected(c.timestamp), arrived-c.arrived
+	if closesJumps && (step < -maxStep || step > elapsed+maxStep) {
+		c.offset += elapsed - step
+	}
 	c.ticks += int64(int32(timestamp - c.timestamp))
-	c.timestamp = timestamp
+	c.timestamp, c.arrived = timestamp, arrived
+	at := c.uncorrected(timestamp)
+	c.drift.observe(sample{arrived: arrived, lag: arrived - at})
+
+	progress, change := max(0, at-c.highest), c.goal-c.correction
+	if progress > 0 || at < c.highest-maxStep {
+		c.highest = at
+	}
+	if c.slews {
+		change = min(max(change, -progress/slewShare), progress)
+	} else if change < 0 {
+		c.overlaps = true
+	}
+	c.correction += change
+}
+
+// uncorrected returns the time of a timestamp near that of the last packet, without the correction.
+func (c *clock) uncorrected(timestamp uint32) time.Duration {
+	nominal := rtptime.Duration(c.ticks+int64(int32(timestamp-c.timestamp)), c.rate)
+	return c.offset + nominal + time.Duration(float64(nominal)*c.stretch)
 }
 
 // at returns the time of a timestamp near that of the last packet.
-func (c *clock) at(timestamp uint32) time.Duration {
-	ticks := c.ticks + int64(int32(timestamp-c.timestamp))
-	return c.offset + rtptime.Duration(ticks, c.rate)
+func (c *clock) at(timestamp uint32) time.Duration { return c.uncorrected(timestamp) + c.correction }
+
+// scale multiplies the length of future ticks.
+func (c *clock) scale(factor float64) {
+	c.offset, c.ticks = c.uncorrected(c.timestamp), 0
+	c.stretch = (1+c.stretch)*factor - 1
 }
 
-// skew returns how far c must move to agree with other, or false if that is unknown.
+// skew returns how far the goal of c must move to agree with other, or false if that is unknown.
 func (c *clock) skew(other *clock) (time.Duration, bool) {
-	between := rtptime.Duration(int64(c.reportNTP-other.reportNTP), rtptime.NTPRate)
-	return other.at(other.reportRTP) + between - c.at(c.reportRTP), c.started && other.started && c.reportNTP != 0 && other.reportNTP != 0
-}
-
-// alignStart corrects a clock that has had no frame yet.
-func (c *clock) alignStart(other *clock) {
-	if skew, ok := c.skew(other); ok && skew.Abs() < maxStartSkew {
-		c.offset += skew
-	}
-}
-
-// follow corrects the clock of audio, which may drift against that of video.
-func (c *clock) follow(video *clock) {
-	skew, ok := c.skew(video)
-	if !ok || skew.Abs() > maxSkew {
-		return
-	}
-	if skew.Abs() > toleratedSkew || !c.compared && skew.Abs() > firstSkew {
-		c.offset += skew
-		c.overlaps = true
-	}
-	c.compared = true
+	between := rtptime.Duration(int64(c.report.ntp-other.report.ntp), rtptime.NTPRate)
+	skew := other.uncorrected(other.report.rtp) + other.goal + between - c.uncorrected(c.report.rtp) - c.goal
+	return skew, c.started && other.started && c.report.ntp != 0 && other.report.ntp != 0
 }
 
 // repeats reports whether the next frame must be dropped, because a correction has moved it to a
 // time that earlier frames cover.
 func (c *clock) repeats(at time.Duration) bool {
-	c.overlaps = c.overlaps && at <= c.last && c.last-at <= maxSkew
+	c.overlaps = c.overlaps && at <= c.last && c.last-at <= maxStartSkew
 	if !c.overlaps {
 		c.last = at
 	}
 	return c.overlaps
+}
+
+// rateProbe compares the timestamps of a track's first frames of audio with their durations.
+type rateProbe struct {
+	announced int64 // the rate of the SDP
+	frames    int
+	timestamp uint32        // of the last frame
+	duration  time.Duration // likewise
+}
+
+// probeRate takes a frame of audio, whose duration is 0 if it is unknown, and corrects the rate.
+func (c *clock) probeRate(timestamp uint32, duration time.Duration) {
+	p := &c.probe
+	if p.frames >= probedFrames || duration == 0 {
+		return
+	}
+	found := p.announced
+	for _, rate := range usualRates {
+		if (rtptime.Duration(int64(timestamp-p.timestamp), rate) - p.duration).Abs() <= p.duration/100 {
+			found = rate
+		}
+	}
+	switch {
+	case p.frames == 0:
+		p.announced = c.rate
+	case p.frames == 1 && found != c.rate:
+		c.rate, c.drift = found, drift{}
+	case found != c.rate: // it was a loss, or jitter
+		c.rate, p.frames = p.announced, probedFrames
+	}
+	p.frames++
+	p.timestamp, p.duration = timestamp, duration
 }

@@ -1,7 +1,7 @@
 package rtsp
 
 import (
-	"fmt"
+	"strings"
 
 	"github.com/pion/rtp"
 
@@ -24,21 +24,30 @@ func newDepacketizer(e encoding) (d depacketizer) {
 		d = newVideo(e)
 	case name == "OPUS":
 		d = wholePackets{&bridge.Format{Codec: frames.Opus, Rate: 48000, Channels: 2}}
-	case (name == frames.PCMU || name == frames.PCMA) && e.rate == 8000 && e.channels == 1:
-		d = wholePackets{&bridge.Format{Codec: name, Rate: 8000, Channels: 1}}
+	case name == frames.PCMU, name == frames.PCMA, name == bridge.L16:
+		d = wholePackets{&bridge.Format{Codec: name, Rate: e.rate, Channels: e.channels}}
+	case name == frames.G722:
+		d = wholePackets{&bridge.Format{Codec: name, Rate: 16000, Channels: e.channels}}
+	case name == "L8", name == "L24":
+		d = newPCM(e)
+	case strings.Contains(name, bridge.G726):
+		d = newG726(e)
 	case name == "MPEG4-GENERIC":
 		d = newAAC(e)
 	case name == "MP4A-LATM":
 		d = newLATM(e)
 	case name == "MPA":
 		d = &mpegAudio{rate: e.rate}
-	default: // with the rate, so that G.711 at 16 kHz has another name than the codec of WebRTC
-		name = fmt.Sprintf("%s/%d/%d", name, e.rate, e.channels)
 	}
 	if d == nil {
 		d = &unsupported{&bridge.Format{Video: e.video, Codec: name}}
 	}
 	return d
+}
+
+func isSupported(d depacketizer) bool {
+	_, lacking := d.(*unsupported)
+	return !lacking
 }
 
 // wholePackets is an audio format with one frame in each packet.

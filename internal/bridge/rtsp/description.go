@@ -10,17 +10,20 @@ import (
 
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
 	"github.com/bluenviron/gortsplib/v5/pkg/description"
-	"github.com/bluenviron/gortsplib/v5/pkg/sdpunmarshaler"
-	"github.com/pion/sdp/v3"
+
+	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 // staticTypes holds the payload types that need no rtpmap (RFC 3551 section 6).
 var staticTypes = map[string]string{
-	"0": "PCMU/8000", "8": "PCMA/8000", "9": "G722/8000", "10": "L16/44100/2", "11": "L16/44100",
+	"0": "PCMU/8000", "2": "G726-32/8000", "8": "PCMA/8000", "9": "G722/8000", "10": "L16/44100/2", "11": "L16/44100",
 	"14": "MPA/90000", "26": "JPEG/90000", "32": "MPV/90000", "33": "MP2T/90000",
 }
 
-var rtpmapSyntax = regexp.MustCompile(`^([\w.-]{1,24})/([1-9]\d{3,6})(?:/(\d{1,2}))?`)
+var rtpmapSyntax = regexp.MustCompile(`^([\w.-]{1,24})(?:/([1-9]\d{3,6})(?:/([1-9]\d?))?)?`)
+
+// maxFormats is how many payload types of a section are considered.
+const maxFormats = 8
 
 // encoding is a payload format, as the SDP describes it.
 type encoding struct {
@@ -43,12 +46,9 @@ func (e encoding) parameter(name string) string {
 // parseDescription returns the tracks of a response to DESCRIBE, video first, and the URL that
 // controls them together (RFC 2326 appendix C.1.1).
 func parseDescription(requested *base.URL, res *base.Response) (tracks []*track, aggregate *base.URL, err error) {
-	session, err := sdpunmarshaler.Unmarshal(res.Body)
-	if err != nil {
-		return nil, nil, malformed("invalid SDP")
-	}
+	session, media := parseSDP(string(res.Body))
 	location := cmp.Or(header(res, "Content-Base"), header(res, "Content-Location"))
-	if control, _ := session.Attribute("control"); strings.Contains(control, "://") {
+	if control := cmp.Or(session.values("control")...); strings.Contains(control, "://") {
 		location = control
 	}
 	aggregate = requested
@@ -56,12 +56,11 @@ func parseDescription(requested *base.URL, res *base.Response) (tracks []*track,
 		aggregate = (*base.URL)(u)
 	}
 	// ONVIF marks a back channel as sendonly, but some servers mark all their tracks so.
-	sections := slices.DeleteFunc(slices.Clone(session.MediaDescriptions), func(m *sdp.MediaDescription) bool {
-		_, sendOnly := m.Attribute("sendonly")
-		return sendOnly || m.MediaName.Media == "application"
+	sections := slices.DeleteFunc(slices.Clone(media), func(m *sdpSection) bool {
+		return m.kind != "video" && (m.kind != "audio" || m.values("sendonly") != nil)
 	})
-	if len(sections) == 0 {
-		sections = session.MediaDescriptions
+	if !slices.ContainsFunc(sections, func(m *sdpSection) bool { return m.values("sendonly") == nil }) {
+		sections = media
 	}
 	for _, kind := range []string{"video", "audio"} {
 		if t := chooseTrack(sections, kind, aggregate); t != nil {
@@ -75,43 +74,38 @@ func parseDescription(requested *base.URL, res *base.Response) (tracks []*track,
 }
 
 // chooseTrack returns the first track of a kind with a supported codec, or else the first, or nil.
-func chooseTrack(sections []*sdp.MediaDescription, kind string, aggregate *base.URL) (first *track) {
+func chooseTrack(sections []*sdpSection, kind string, aggregate *base.URL) (first *track) {
 	for _, m := range sections {
-		if m.MediaName.Media != kind || len(m.MediaName.Formats) == 0 {
+		u, _ := description.Media{Control: strings.TrimPrefix(cmp.Or(m.values("control")...), "*")}.URL(aggregate)
+		if m.kind != kind || u == nil {
 			continue
 		}
-		control, _ := m.Attribute("control")
-		u, _ := description.Media{Control: strings.TrimPrefix(control, "*")}.URL(aggregate)
-		payloadType, err := strconv.ParseUint(m.MediaName.Formats[0], 10, 7)
-		if u == nil || err != nil {
-			continue
+		for _, format := range m.formats[:min(len(m.formats), maxFormats)] {
+			payloadType, _ := strconv.ParseUint(format, 10, 7) // the packets correct a wrong one
+			t := newTrack(u, m, uint8(payloadType))
+			if isSupported(t.depacketizer) {
+				return t
+			}
+			first = cmp.Or(first, t)
 		}
-		e := parseEncoding(m)
-		t := &track{video: e.video, url: u, payloadType: uint8(payloadType), clock: clock{rate: int64(e.rate)}, depacketizer: newDepacketizer(e)}
-		if _, lacking := t.depacketizer.(*unsupported); !lacking {
-			return t
-		}
-		first = cmp.Or(first, t)
 	}
 	return first
 }
 
-// parseEncoding returns the first payload format of a section.
-func parseEncoding(m *sdp.MediaDescription) encoding {
-	payloadType := m.MediaName.Formats[0]
-	attribute := func(key string) string {
-		for _, a := range m.Attributes {
-			if value, ok := strings.CutPrefix(strings.TrimSpace(a.Value), payloadType+" "); ok && a.Key == key {
-				return strings.TrimSpace(value)
-			}
-		}
-		return ""
+// parseEncoding returns the format of a payload type. If the section does not describe it, known
+// is false, and video is taken for H264.
+func parseEncoding(m *sdpSection, payloadType uint8) (e encoding, known bool) {
+	number := strconv.Itoa(int(payloadType))
+	e = encoding{name: "unknown", rate: 8000, channels: 1, fmtp: m.ofFormat("fmtp", number)}
+	if m.kind == "video" {
+		e.video, e.name, e.rate = true, frames.H264, 90000
 	}
-	e := encoding{video: m.MediaName.Media == "video", name: "unknown", rate: 90000, fmtp: attribute("fmtp")}
-	if match := rtpmapSyntax.FindStringSubmatch(cmp.Or(attribute("rtpmap"), staticTypes[payloadType])); match != nil {
-		e.name = strings.ToUpper(match[1])
-		e.rate, _ = strconv.Atoi(match[2])
-		e.channels, _ = strconv.Atoi(cmp.Or(match[3], "1"))
+	match := rtpmapSyntax.FindStringSubmatch(cmp.Or(m.ofFormat("rtpmap", number), staticTypes[number]))
+	if match == nil {
+		return e, false
 	}
-	return e
+	rate, _ := strconv.Atoi(match[2]) // 0 if it is missing
+	channels, _ := strconv.Atoi(match[3])
+	e.name, e.rate, e.channels = strings.ToUpper(match[1]), cmp.Or(rate, e.rate), cmp.Or(channels, 1)
+	return e, true
 }

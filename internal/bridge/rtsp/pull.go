@@ -1,8 +1,8 @@
-// Package rtsp pulls a stream from a camera or another RTSP 1.0 server (RFC 2326), over TCP.
+// Package rtsp pulls a stream from a camera or another RTSP 1.0 server (RFC 2326), over TCP or,
+// if the server refuses that, over UDP.
 //
 // It uses gortsplib's messages but not its Client, which sends the password to any host
-// after a redirect, and parses on goroutines where a panic cannot be recovered. This package
-// has no goroutines.
+// after a redirect, and parses on goroutines where a panic cannot be recovered.
 package rtsp
 
 import (
@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
-	"github.com/bluenviron/gortsplib/v5/pkg/headers"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
@@ -32,19 +31,13 @@ func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Read
 		u.User = url.UserPassword(u.User.Username(), from.Secret)
 	}
 	for range maxRedirects + 1 {
-		c, err := connect(ctx, d, u)
-		if err != nil {
-			return nil, err
-		}
-		stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
-		tracks, err := play(c)
-		if !stop() {
-			err = ctx.Err()
+		r, err := open(ctx, d, u, false)
+		if errors.Is(err, errNoTCP) && u.Scheme == "rtsp" { // UDP is not encrypted
+			r, err = open(ctx, d, u, true)
 		}
 		if err == nil {
-			return &reader{client: c, tracks: tracks, awaitsVideo: tracks[0].video}, nil
+			return r, nil
 		}
-		_ = c.Close()
 		moved, ok := errors.AsType[*statusError](err)
 		if !ok || moved.status/100 != 3 || moved.location == "" {
 			return nil, err
@@ -54,6 +47,30 @@ func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Read
 		}
 	}
 	return nil, malformed("too many redirects")
+}
+
+// open plays a URL on a new connection.
+func open(ctx context.Context, d bridge.Dialer, u *url.URL, overUDP bool) (*reader, error) {
+	c, err := connect(ctx, d, u)
+	if err != nil {
+		return nil, err
+	}
+	if overUDP {
+		c.udp = newDatagrams(d, c.conn)
+	}
+	stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
+	tracks, err := play(ctx, c)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	if overUDP {
+		c.udp.start(c.receiveAny)
+	}
+	return newReader(c, tracks), nil
 }
 
 // redirect returns the URL of a Location header. It keeps the credentials only for the same
@@ -81,7 +98,7 @@ func sharesPassword(from, to *url.URL) bool {
 }
 
 // play sends the requests from OPTIONS to PLAY.
-func play(c *client) (tracks []*track, err error) {
+func play(ctx context.Context, c *client) (tracks []*track, err error) {
 	defer recoverAsError(&err)
 	res, err := c.do(base.Options, c.url, base.Header{})
 	if _, refused := errors.AsType[*statusError](err); err != nil && !refused { // not every server has OPTIONS
@@ -99,18 +116,13 @@ func play(c *client) (tracks []*track, err error) {
 	}
 	for i, t := range tracks {
 		t.channel = 2 * i
-		offer := fmt.Sprintf("RTP/AVP/TCP;unicast;interleaved=%d-%d", t.channel, t.channel+1)
-		if res, err = c.do(base.Setup, t.url, base.Header{"Transport": {offer}}); err != nil {
+		err := setUp(ctx, c, t)
+		switch _, refused := errors.AsType[*statusError](err); {
+		case refused && i > 0: // the video plays without its audio
+			t.ended = true
+		case err != nil:
 			return nil, err
 		}
-		var answer headers.Transport
-		if answer.Unmarshal(res.Header["Transport"]) != nil || answer.Protocol != headers.TransportProtocolTCP {
-			return nil, malformed("the server does not send over TCP")
-		}
-		if answer.InterleavedIDs != nil {
-			t.channel = answer.InterleavedIDs[0]
-		}
-		c.setSession(res)
 	}
 	_, err = c.do(base.Play, c.url, base.Header{"Range": {"npt=0-"}})
 	return tracks, err

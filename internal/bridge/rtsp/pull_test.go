@@ -6,11 +6,13 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/test/camera"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -24,6 +26,12 @@ type testDialer struct {
 
 func (d testDialer) DialContext(_ context.Context, _, address string) (net.Conn, error) {
 	return sim.Dial(d.t, address)
+}
+
+func (d testDialer) Env() *env.Env { return sim.ClientEnv(d.t) }
+
+func (testDialer) Resolve(_ context.Context, address string) (netip.AddrPort, error) {
+	return netip.ParseAddrPort(address)
 }
 
 func remote(address, secret string) bridge.Remote {

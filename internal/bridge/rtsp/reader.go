@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/bluenviron/gortsplib/v5/pkg/base"
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
@@ -26,28 +25,16 @@ const (
 // reader implements bridge.Reader.
 type reader struct {
 	*client
-	tracks []*track       // video first
-	start  time.Time      // arrival of the first packet
+	tracks []*track // video first
+	clocks *synchronizer
 	ready  []bridge.Frame // those that the last packet completed
 
 	awaitsVideo bool             // there is a video track, and it has had no frame
 	report      func(change int) // of the sizes of tracks; nil without Meter
 }
 
-// track is one RTP stream.
-type track struct {
-	video        bool
-	url          *base.URL
-	channel      int // of RTP; RTCP has the next
-	payloadType  uint8
-	depacketizer depacketizer
-	clock        clock
-	size         int  // of the packets with the current timestamp, in bytes
-	ended        bool // the server has sent BYE
-
-	ssrc     uint32 // of the last packet of payloadType
-	sequence uint16 // of that packet, minus skipped
-	skipped  uint16 // packets of other types, which have used up sequence numbers
+func newReader(c *client, tracks []*track) *reader {
+	return &reader{client: c, tracks: tracks, clocks: newSynchronizer(tracks), awaitsVideo: tracks[0].video}
 }
 
 func (r *reader) Read() (f bridge.Frame, err error) {
@@ -76,7 +63,7 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 func (r *reader) Meter(report func(change int)) { r.report = report }
 
 // Release implements bridge.Releaser.
-func (r *reader) Release() { r.tracks, r.ready = nil, nil }
+func (r *reader) Release() { r.tracks, r.clocks, r.ready = nil, nil, nil }
 
 // readPacket processes one packet and reports whether it carried media.
 func (r *reader) readPacket() (isMedia bool, err error) {
@@ -84,56 +71,64 @@ func (r *reader) readPacket() (isMedia bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for _, t := range r.tracks {
-		var p rtp.Packet
-		switch {
-		case in.Channel == t.channel+1:
-			r.handleRTCP(t, in.Payload)
-		case in.Channel != t.channel || p.Unmarshal(in.Payload) != nil:
-		case p.PayloadType == t.payloadType:
-			p.SequenceNumber -= t.skipped
-			t.ssrc, t.sequence = p.SSRC, p.SequenceNumber
-			return true, r.handleRTP(t, &p, len(in.Payload))
-		case p.SSRC == t.ssrc && p.SequenceNumber-t.skipped == t.sequence+1: // such as a camera's metadata
-			t.skipped++
-		}
+	t, isRTCP := r.trackOf(in.Channel, in.Payload)
+	var p rtp.Packet
+	switch {
+	case t == nil:
+	case isRTCP:
+		r.handleRTCP(t, in.Payload)
+	case p.Unmarshal(in.Payload) == nil:
+		err = r.handleRTP(t, &p)
+		return p.PayloadType == t.payloadType, err
 	}
 	return false, nil
 }
 
-func (r *reader) handleRTP(t *track, p *rtp.Packet, size int) error {
-	if r.start.IsZero() {
-		r.start = time.Now()
-	}
-	if !t.clock.started {
-		t.clock.start(p.Timestamp, time.Since(r.start))
-		for _, other := range r.tracks {
-			if other != t {
-				t.clock.alignStart(&other.clock)
-			}
+// trackOf returns the track of a packet, or nil.
+func (r *reader) trackOf(channel int, packet []byte) (_ *track, isRTCP bool) {
+	// Some servers send both on one channel. RFC 5761 section 4 tells them apart.
+	isRTCP = len(packet) > 1 && packet[1] >= byte(rtcp.TypeSenderReport) && packet[1] <= byte(rtcp.TypeApplicationDefined)
+	for _, t := range r.tracks {
+		if channel == t.channel || channel == t.channel+1 && isRTCP {
+			return t, isRTCP
 		}
 	}
-	before := t.size
-	if p.Timestamp != t.clock.timestamp {
-		t.size = 0
+	return nil, false
+}
+
+func (r *reader) handleRTP(t *track, p *rtp.Packet) error {
+	for _, other := range r.tracks {
+		if other != t { // some cameras have one counter for both
+			other.sequence.skip(p)
+		}
 	}
-	t.size += size + packetOverhead
+	now, before := time.Now(), t.size+t.sequence.size()
+	t.receive(p, now, func(p *rtp.Packet) { r.depacketize(t, p, now) })
+	if r.report != nil {
+		r.report(t.size + t.sequence.size() - before)
+	}
 	if t.size > bridge.MaxFrameSize {
 		return malformed("a frame exceeds 8 MiB")
 	}
-	if r.report != nil {
-		r.report(t.size - before)
+	return nil
+}
+
+func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
+	if p.Timestamp != t.clock.timestamp {
+		t.size = 0
 	}
-	t.clock.advance(p.Timestamp)
+	t.size += p.MarshalSize() + packetOverhead
+	r.clocks.advance(&t.clock, p.Timestamp, now)
 	t.depacketizer.push(p, func(timestamp uint32, f bridge.Frame) {
+		t.hasFrames = true
+		t.clock.probeRate(timestamp, durationOf(f))
 		f.PTS = t.clock.at(timestamp)
 		f.DTS = f.PTS
-		r.awaitsVideo = r.awaitsVideo && !t.video && time.Since(r.start) < videoTimeout
+		r.awaitsVideo = r.awaitsVideo && !t.video && now.Sub(r.clocks.start) < videoTimeout
 		if !t.clock.repeats(f.PTS) && !r.awaitsVideo {
 			r.ready = append(r.ready, f)
 		}
 	})
-	return nil
 }
 
 // handleRTCP reads the parts of a compound packet separately, because cameras send invalid SDES.
@@ -142,12 +137,10 @@ func (r *reader) handleRTCP(t *track, b []byte) {
 		size := min(len(b), 4+4*int(h.Length))
 		var report rtcp.SenderReport
 		if report.Unmarshal(b[:size]) == nil {
-			t.clock.reportNTP, t.clock.reportRTP = report.NTPTime, report.RTPTime
+			t.clock.report = senderReport{report.NTPTime, report.RTPTime}
 		}
 		t.ended = t.ended || h.Type == rtcp.TypeGoodbye
 		b = b[size:]
 	}
-	if len(r.tracks) == 2 {
-		r.tracks[1].clock.follow(&r.tracks[0].clock)
-	}
+	r.clocks.followReports()
 }

@@ -119,17 +119,21 @@ var streams = map[string]struct{ input, want string }{
 		"H264 0s " + keyframe + ",H264 40ms 00000002419a",
 	},
 	"back channel, metadata and an unsupported alternative": {
-		setup(section("application", "vnd.onvif.metadata/90000", "")+section("audio", "PCMU/8000", "")+"a=sendonly\n"+section("audio", "G726-32/8000", "")+pcma) +
+		setup(section("application", "vnd.onvif.metadata/90000", "")+section("audio", "PCMU/8000", "")+"a=sendonly\n"+section("audio", "GSM/8000", "")+pcma) +
 			packet(0, 1, 0, "01"),
 		"PCMA 0s 01",
 	},
-	"all sendonly":      {setup(pcma+"a=sendonly\n") + packet(0, 1, 0, "01"), "PCMA 0s 01"},
-	"G.711 at 16 kHz":   {setup(section("audio", "PCMA/16000", "")) + packet(0, 1, 0, "01"), "PCMA/16000/1 0s "},
-	"BYE":               {setup(pcma) + interleave(1, &rtcp.Goodbye{}) + packet(0, 1, 0, "01"), ""},
-	"two frames of AAC": {setup(aacSection) + packet(0, 1, 0, "002000080010010203"), "AAC 0s 01,AAC 64ms 0203"},
-	"fragments of AAC":  {setup(aacSection) + packet(0, 1, 0, "0010001001") + packet(0, 2, 0, "0010001002"), "AAC 0s 0102"},
-	"AAC with ADTS":     {setup(aacSection) + packet(0, 1, 0, "00100040fff16040011ffc07"), "AAC 0s 07"},
-	"LATM":              {setup(section("audio", "MP4A-LATM/48000/2", "cpresent=0;config=400023203fc0")) + packet(0, 1, 0, "020102"), "AAC 0s 0102"},
+	"all sendonly":           {setup(pcma+"a=sendonly\n") + packet(0, 1, 0, "01"), "PCMA 0s 01"},
+	"G.711 at 16 kHz":        {setup(section("audio", "PCMA/16000", "")) + packet(0, 1, 0, "01"), "PCMA 0s 01"},
+	"L8":                     {setup(section("audio", "L8/8000", "")) + packet(0, 1, 0, "0081"), "L16 0s 80000100"},
+	"L24":                    {setup(section("audio", "L24/48000", "")) + packet(0, 1, 0, "01020304050607"), "L16 0s 01020405"},
+	"G.726":                  {setup(section("audio", "G726-32/8000", "")) + packet(0, 1, 0, "1234"), "G726-32 0s 2143"},
+	"AAC without parameters": {setup(section("audio", "MPEG4-GENERIC/16000", "")) + packet(0, 1, 0, "0010000801"), "AAC 0s 01"},
+	"BYE":                    {setup(pcma) + interleave(1, &rtcp.Goodbye{}) + packet(0, 1, 0, "01"), ""},
+	"two frames of AAC":      {setup(aacSection) + packet(0, 1, 0, "002000080010010203"), "AAC 0s 01,AAC 64ms 0203"},
+	"fragments of AAC":       {setup(aacSection) + packet(0, 1, 0, "0010001001") + packet(0, 2, 0, "0010001002"), "AAC 0s 0102"},
+	"AAC with ADTS":          {setup(aacSection) + packet(0, 1, 0, "00100040fff16040011ffc07"), "AAC 0s 07"},
+	"LATM":                   {setup(section("audio", "MP4A-LATM/48000/2", "cpresent=0;config=400023203fc0")) + packet(0, 1, 0, "020102"), "AAC 0s 0102"},
 	"MP3 at 24 kHz": {
 		setup(section("audio", "MPA/90000", "")) + packet(0, 1, 0, "00000000"+mp3Frame+mp3Frame),
 		"MP3 0s " + mp3Frame + ",MP3 24ms " + mp3Frame,
@@ -142,9 +146,9 @@ var streams = map[string]struct{ input, want string }{
 		twoTracks + report(1, 0) + report(3, time.Hour) + packet(0, 1, 0, "01") + packet(2, 1, 0, "01"),
 		"JPEG 0s ,PCMA 0s 01",
 	},
-	"reports move audio back": {
-		twoTracks + packet(0, 1, 0, "01") + packet(2, 1, 0, "01") + report(1, time.Second/8) + report(3, 0) + packet(2, 2, 800, "02") + packet(2, 3, 1600, "03"),
-		"JPEG 0s ,PCMA 0s 01,PCMA 75ms 03",
+	"reports move the video, not the audio": {
+		twoTracks + packet(0, 1, 0, "01") + packet(2, 1, 0, "01") + report(1, time.Second/8) + report(3, 0) + packet(2, 2, 800, "02") + packet(0, 2, 18000, "03"),
+		"JPEG 0s ,PCMA 0s 01,PCMA 100ms 02,JPEG 325ms ",
 	},
 }
 
@@ -204,6 +208,13 @@ func TestHeadersOfTeardown(t *testing.T) {
 	}
 }
 
+func TestTLSDoesNotFallBackToUDP(t *testing.T) {
+	s := &script{inputs: slices.Repeat([]string{strings.ReplaceAll(setup(pcma), "/TCP", "")}, 2)}
+	if _, err := s.pull(t.Context(), "rtsps"); !errors.Is(err, bridge.ErrRefused) || len(s.inputs) != 1 {
+		t.Errorf("got %v after\n%s\nwant ErrRefused after one connection", err, &s.sent)
+	}
+}
+
 func TestMalformed(t *testing.T) {
 	for name, input := range map[string]string{
 		"redirect loop":   moved("/marker"),
@@ -211,7 +222,6 @@ func TestMalformed(t *testing.T) {
 		"large body":      "RTSP/1.0 200 marker\r\nContent-Length: 999999999\r\n\r\n",
 		"invalid SDP":     setup("marker\n"),
 		"invalid control": setup(pcma + "a=control:%marker\n"),
-		"UDP":             strings.ReplaceAll(setup(pcma), "/TCP", ""),
 		"large frame":     setup(section("video", "VP8/90000", "")) + strings.Repeat(packet(0, 1, 0, strings.Repeat("00", 60000)), 140),
 	} {
 		_, err := (&script{inputs: slices.Repeat([]string{input}, 10)}).pull(t.Context(), "rtsp")

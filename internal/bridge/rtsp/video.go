@@ -30,6 +30,8 @@ type video struct {
 	h264      rtph264.Decoder
 	previous  rtp.Header
 	seq       uint64 // last number given to the assembler
+	lastFrame uint32 // the timestamp of the last picture with a marker
+	hasFrame  bool
 }
 
 // newVideo returns nil for another codec.
@@ -37,7 +39,7 @@ func newVideo(e encoding) depacketizer {
 	format := &bridge.Format{Video: true, Codec: e.name}
 	var encoded []string
 	for _, nal := range bitstream.Announced(bitstream.CodecOf("video/"+e.name), e.fmtp) {
-		nal = bytes.TrimPrefix(nal, []byte("\x00"+nalu.StartCode))
+		nal = trimStartCode(nal)
 		if len(nal) > 0 { // some cameras include the start code
 			format.ParameterSets = append(format.ParameterSets, nal)
 			encoded = append(encoded, base64.StdEncoding.EncodeToString(nal))
@@ -56,6 +58,29 @@ func newVideo(e encoding) depacketizer {
 	return &video{format: format, assembler: assembler, seq: firstSeq}
 }
 
+func trimStartCode(nal []byte) []byte {
+	return bytes.TrimPrefix(bytes.TrimPrefix(nal, []byte("\x00"+nalu.StartCode)), []byte(nalu.StartCode))
+}
+
+// detectCodec returns the codec of a track after a payload. The SDP of some cameras does not follow
+// their setting. The SPS of H264 and the VPS of H265 each have a header that the other codec does not use.
+func detectCodec(e encoding, payload []byte) string {
+	const h264Profiles, h265VPS = "\x42\x4d\x58\x64\x6e\x7a\xf4", "\x40\x01\x0c"
+	if !e.video || e.name == frames.VP8 || e.name == frames.VP9 || e.name == frames.AV1 {
+		return e.name
+	}
+	payload = trimStartCode(payload)
+	if e.name != frames.H264 {
+		if sps := bitstream.ScanH264(payload).SPS; len(sps) > 3 && strings.IndexByte(h264Profiles, sps[1]) >= 0 {
+			return frames.H264
+		}
+	}
+	if e.name != frames.H265 && bytes.HasPrefix(bitstream.ScanH265(payload).VPS, []byte(h265VPS)) {
+		return frames.H265
+	}
+	return e.name
+}
+
 func (v *video) push(p *rtp.Packet, emit emitter) {
 	payloads, ok := v.split(*p)
 	if !ok || p.SequenceNumber != v.previous.SequenceNumber+1 {
@@ -68,13 +93,34 @@ func (v *video) push(p *rtp.Packet, emit emitter) {
 		v.seq++
 		now := time.Unix(0, int64(v.seq))
 		marker := p.Marker && i == len(payloads)-1 && !v.precedesPicture(payload)
-		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: p.Timestamp, Marker: marker, Payload: payload, Arrived: now})
+		timestamp := p.Timestamp
+		if marker {
+			v.lastFrame, v.hasFrame = timestamp, true
+		} else if v.hasFrame && timestamp == v.lastFrame && v.precedesPicture(payload) {
+			timestamp++ // it belongs to the next picture
+		}
+		if v.isPrivate(payload) {
+			payload = nil // like padding
+		}
+		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: timestamp, Marker: marker, Payload: payload, Arrived: now})
 		for u, ok := v.assembler.Next(now); ok; u, ok = v.assembler.Next(now) {
 			if u.Data != nil {
 				emit(uint32(u.Time), bridge.Frame{Format: v.format, Key: u.Key, Data: u.Data})
 			}
 		}
 	}
+}
+
+// isPrivate reports whether a payload is a NAL unit of an unspecified type, in which cameras send
+// their own data. Decoders ignore those.
+func (v *video) isPrivate(payload []byte) bool {
+	switch {
+	case len(payload) == 0:
+		return false
+	case v.format.Codec == frames.H264:
+		return nalu.H264Type(payload) == 0 || nalu.H264Type(payload) > h264.NALUTypeFUB
+	}
+	return v.format.Codec == frames.H265 && nalu.H265Type(payload) > h265.NALUType_PACI
 }
 
 // precedesPicture reports whether a payload is a parameter set, a delimiter or a leading SEI.
@@ -97,6 +143,9 @@ func (v *video) precedesPicture(payload []byte) bool {
 // split returns the payload or, for H264, the NAL units that it completes. Some cameras send
 // several as one, with start codes between them. ok is false for a damaged packet.
 func (v *video) split(p rtp.Packet) (payloads [][]byte, ok bool) {
+	if v.format.Codec == frames.H264 || v.format.Codec == frames.H265 {
+		p.Payload = trimStartCode(p.Payload)
+	}
 	if v.format.Codec != frames.H264 || len(p.Payload) == 0 {
 		return [][]byte{p.Payload}, true
 	}

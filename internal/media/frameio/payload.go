@@ -26,7 +26,7 @@ func Capability(codec string) (webrtc.RTPCodecCapability, bool) {
 	case frames.H265, frames.VP8, frames.AV1:
 	case frames.Opus:
 		c.MimeType, c.ClockRate, c.Channels, c.SDPFmtpLine = webrtc.MimeTypeOpus, 48000, 2, "minptime=10;useinbandfec=1;stereo=1;sprop-stereo=1"
-	case frames.PCMU, frames.PCMA:
+	case frames.PCMU, frames.PCMA, frames.G722:
 		c.MimeType, c.ClockRate = "audio/"+codec, 8000
 	default:
 		return webrtc.RTPCodecCapability{}, false
@@ -48,7 +48,7 @@ type payloader struct {
 func (p *payloader) is(mimeType string) bool { return strings.EqualFold(p.mimeType, mimeType) }
 
 func (p *payloader) isAudio() bool {
-	return p.is(webrtc.MimeTypeOpus) || p.is(webrtc.MimeTypePCMU) || p.is(webrtc.MimeTypePCMA)
+	return p.is(webrtc.MimeTypeOpus) || p.is(webrtc.MimeTypePCMU) || p.is(webrtc.MimeTypePCMA) || p.is(webrtc.MimeTypeG722)
 }
 
 // split emits the RTP payloads of a frame, or nothing if it returns an error.

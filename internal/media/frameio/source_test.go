@@ -51,7 +51,7 @@ func TestSourceRefuses(t *testing.T) {
 		"oversized frame": NewSource(vp8Codec, nil, nil).WriteFrame(0, make([]byte, MaxFrameSize+1)),
 		"oversized audio": NewSource(opusCodec, nil, nil).WriteFrame(0, make([]byte, maxPayload+1)),
 		"truncated NAL":   NewSource(h264Codec, nil, nil).WriteFrame(0, []byte{0, 0, 0, 9, 0x41}),
-		"other codec":     NewSource(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeG722}, nil, nil).WriteFrame(0, []byte{1}),
+		"other codec":     NewSource(webrtc.RTPCodecCapability{MimeType: "audio/GSM"}, nil, nil).WriteFrame(0, []byte{1}),
 	} {
 		if err == nil {
 			t.Errorf("%s: got no error", name)

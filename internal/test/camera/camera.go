@@ -1,4 +1,5 @@
-// Package camera has RTSP cameras for tests: GStreamer, and Camera, which also works in sim.Run.
+// Package camera has RTSP cameras for tests: GStreamer, Camera, which follows the standards, and
+// Device, which has the quirks of real ones. The last two also work in sim.Run.
 //
 // A Camera sends 25 frames/s of H264 at 160x96, with valid headers and undecodable data. Every fifth
 // frame is a keyframe, and the parameter sets are only in the SDP.

@@ -1,0 +1,78 @@
+package rtsp
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// curve maps the time of capture to another time, in seconds.
+type curve func(at float64) float64
+
+func speed(factor float64) curve { return func(at float64) float64 { return at * factor } }
+
+// synchronize plays ten minutes with jitter. A nil curve means no such track. It calls check with
+// how far the time of each track is from that of capture.
+func synchronize(video, audio, arrival curve, check func(at float64, video, audio time.Duration)) {
+	tracks := []*track{{encoding: encoding{video: true}, clock: clock{rate: 90000, slews: true}}, {clock: clock{rate: 90000}}}
+	s, random := newSynchronizer(tracks), rand.New(rand.NewPCG(1, 1))
+	for n := range 600 * 25 {
+		at := float64(n) / 25
+		var offsets [2]time.Duration
+		for i, stamp := range []curve{video, audio} {
+			if stamp != nil {
+				timestamp := uint32(int64(math.Round(stamp(at) * 90000)))
+				s.advance(&tracks[i].clock, timestamp, time.Unix(1, int64((arrival(at)+0.02*min(at, random.Float64()))*1e9)))
+				offsets[i] = tracks[i].clock.at(timestamp) - time.Duration(n)*40*time.Millisecond
+			}
+		}
+		check(at, offsets[0], offsets[1])
+	}
+}
+
+func TestWrongClocksFollowRealTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		video, audio curve
+		settled      float64
+	}{
+		"slow video":       {speed(0.84), speed(1), 10},
+		"twice as fast":    {speed(2), speed(1), 30},
+		"milliseconds":     {speed(1.0 / 90), speed(1), 15},
+		"one percent":      {speed(0.99), speed(1), 20},
+		"29.97 for 30":     {speed(1.001), speed(1), 270},
+		"slow audio":       {speed(1), speed(0.9), 10},
+		"both":             {speed(0.8), speed(1.05), 20},
+		"video alone":      {speed(0.84), nil, 10},
+		"fast video alone": {speed(1.2), nil, 15},
+		"night mode":       {func(at float64) float64 { return at - min(max(at-100, 0), 100)/2 }, speed(1), 230},
+		"slow with a jump": {func(at float64) float64 { return 0.84*at + 3600*math.Floor(at/200) }, speed(1), 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synchronize(c.video, c.audio, speed(1), func(at float64, video, audio time.Duration) {
+				if at > c.settled && (video.Abs() > 250*time.Millisecond || c.audio != nil && (video-audio).Abs() > maxSyncError) {
+					t.Fatalf("at %.0f s the video is off by %v, and the audio by %v", at, video, audio)
+				}
+			})
+		})
+	}
+}
+
+func TestNetworkDoesNotMoveClocks(t *testing.T) {
+	stalls := func(at float64) float64 { return max(at, 20*math.Floor(at/20)+min(at, 4)) }
+	for name, c := range map[string]struct{ audio, arrival curve }{
+		"stalls":       {speed(1), stalls},
+		"stalls alone": {nil, stalls},
+		"congestion":   {speed(1), func(at float64) float64 { return at + 2 - 2*math.Cos(at/10) }},
+		"backlog":      {nil, func(at float64) float64 { return max(at/10, at-12) }},
+		"paced file":   {nil, func(at float64) float64 { return max(0, 0.998*at-15) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synchronize(speed(1), c.audio, c.arrival, func(at float64, video, audio time.Duration) {
+				if video != 0 || audio != 0 {
+					t.Fatalf("at %.0f s the video is off by %v, and the audio by %v", at, video, audio)
+				}
+			})
+		})
+	}
+}
