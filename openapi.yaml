@@ -3031,7 +3031,7 @@ components:
           description: Why the session ended, or its current problem; null if healthy. `/problems/{cause}` explains each cause.
           enum: [
             offer-unanswered, no-ice, address-private, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
-            fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-keyframe, b-frames, hidden-frames, profile-differs,
+            fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-audio, no-keyframe, b-frames, hidden-frames, profile-differs,
             audio-codec, video-codec, stream-malformed, not-live, codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
             closed-by-peer, deleted, replaced, publication-busy, room-ended, kicked, token-expired, token-revoked, too-many-streams, overloaded, drained, superseded, node-lost, internal,
             null]

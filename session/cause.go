@@ -26,6 +26,7 @@ const (
 	CauseUnknownPackets Cause = "packets-unknown"  // packets match no payload type or SSRC of the offer
 	CauseSilent         Cause = "publisher-silent" // RTP has stopped arriving
 	CauseNoVideo        Cause = "no-video"         // video was offered, but only audio arrives
+	CauseNoAudio        Cause = "no-audio"         // another protocol announced audio, but only video arrives
 	CauseNoKeyframe     Cause = "no-keyframe"      // the video has no keyframe to start decoding from
 	CauseBFrames        Cause = "b-frames"         // video frames are sent out of display order
 	CauseHiddenFrames   Cause = "hidden-frames"    // hidden AV1 frames are sent in separate packets
@@ -150,6 +151,10 @@ var advice = []Advice{
 		CauseNoVideo, "Only audio arrives: the announced video is not being sent.",
 		"Check the camera or the video encoder. To publish audio only, leave video out of the offer.",
 		"Video appears automatically when the publisher sends it.", false,
+	},
+	{
+		CauseNoAudio, "Only video arrives: the announced audio is not being sent, or cannot be read.",
+		"Check the microphone and the audio settings of the camera or encoder. To publish video only, turn its audio off.", "", false,
 	},
 	{
 		CauseNoKeyframe, "The video has no keyframes, or too few: new viewers cannot start decoding it.",

@@ -42,6 +42,8 @@ type Frame struct {
 	PTS, DTS time.Duration
 	// Key reports that video can start at this frame. A Reader need not set it for H264 and H265.
 	Key bool
+	// Announced is what an Announcer has reported at this frame. A Reader need not set it.
+	Announced Tracks
 	// Data is laid out as in frames.Frame. AAC has no ADTS header. Nobody modifies or reuses it.
 	Data []byte
 }
@@ -53,6 +55,22 @@ type Reader interface {
 	Read() (Frame, error)
 	// Close ends the connection and a pending Read. It may be called again, from any goroutine.
 	Close() error
+}
+
+// Tracks is a set of kinds.
+type Tracks struct{ Audio, Video bool }
+
+// Announcer is implemented by a Reader whose peer names its tracks apart from their frames.
+type Announcer interface {
+	// Announced is called after Read, by the same goroutine.
+	Announced() Tracks
+}
+
+// Diagnoser is implemented by a Reader that drops video which cannot be decoded.
+type Diagnoser interface {
+	// LacksKeyframe reports whether packets of video have arrived for SilenceTimeout without
+	// yielding a frame. Any goroutine may call it.
+	LacksKeyframe() bool
 }
 
 // KeyframeRequester is implemented by a Reader whose peer sends keyframes on request.

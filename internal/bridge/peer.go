@@ -23,6 +23,8 @@ const (
 var (
 	// ErrMalformed means that the peer violated its protocol or exceeded a limit.
 	ErrMalformed = errors.New("malformed stream")
+	// ErrNoKeyframe means that a Diagnoser has given up.
+	ErrNoKeyframe = errors.New("video arrives, but no keyframe that can be decoded")
 	// ErrUnauthorized means that a remote server refused the secret.
 	ErrUnauthorized = errors.New("the server refused the credentials")
 	// ErrRefused means that a remote server declined a request for another reason.

@@ -18,11 +18,12 @@ import (
 var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP: 15 * time.Second}
 
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
-// returns why the stream ended.
-func copyFrames(ctx context.Context, r *meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) session.Cause {
+// returns the error that ended the stream.
+func copyFrames(ctx context.Context, r *meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) error {
 	if holder, ok := r.Reader.(bridge.Releaser); ok {
 		defer holder.Release()
 	}
+	announcer, _ := r.Reader.(bridge.Announcer)
 	var times timeline
 	var sets parameterSets
 	var setsSize int // as charged
@@ -36,14 +37,14 @@ func copyFrames(ctx context.Context, r *meteredReader, protocol string, write fu
 				err = fmt.Errorf("%w: %w", bridge.ErrMalformed, err)
 			}
 		}
-		switch {
-		case errors.Is(err, bridge.ErrMalformed):
+		if errors.Is(err, bridge.ErrMalformed) {
 			log.Info("stream is malformed", "err", err)
-			return session.CauseMalformed
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			return session.CauseSilent
-		case err != nil:
-			return session.CausePeerClosed
+		}
+		if err != nil {
+			return err
+		}
+		if announcer != nil {
+			f.Announced = announcer.Announced()
 		}
 		r.account.Add(int64(sets.size() - setsSize))
 		setsSize = sets.size()
@@ -56,4 +57,17 @@ func copyFrames(ctx context.Context, r *meteredReader, protocol string, write fu
 		write(f)
 		r.hold(-size)
 	}
+}
+
+// causeOf returns the cause for an error of copyFrames.
+func causeOf(err error) session.Cause {
+	switch {
+	case errors.Is(err, bridge.ErrMalformed):
+		return session.CauseMalformed
+	case errors.Is(err, bridge.ErrNoKeyframe):
+		return session.CauseNoKeyframe
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return session.CauseSilent
+	}
+	return session.CausePeerClosed
 }

@@ -72,14 +72,16 @@ type publisher struct {
 	cue     cue
 	onAir   func() // may be nil
 	media   media
+	absence absence
 	failure bool
 	awaited bool // for any track; see awaitRecorders
 }
 
-// openPublisher reserves a publication and opens its session.
-func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publisher, error) {
+// openPublisher reserves a publication and opens its session. reader may be nil.
+func (s *Service) openPublisher(labels session.Labels, remote netip.Addr, reader bridge.Diagnoser) (*publisher, error) {
 	labels.Publication = cmp.Or(labels.Publication, access.MainPublication)
 	p := &publisher{id: s.cfg.Sessions.NewID(), opened: make(chan struct{}), media: media{cfg: &s.cfg, names: &s.names, labels: labels}}
+	p.absence.reader = reader
 	defer close(p.opened)
 	if err := p.reserve(); err != nil {
 		return nil, err
@@ -92,7 +94,7 @@ func (s *Service) openPublisher(labels session.Labels, remote netip.Addr) (*publ
 	p.session, err = s.cfg.Sessions.OpenExternal(session.ExternalSetup{
 		ID: p.id, Role: session.RolePublisher, Labels: labels, Remote: remote, Transport: transport, Bytes: p.usedBytes,
 		Closed:   func(session.Cause) { p.claim.Close() },
-		Diagnose: func(now time.Time) session.Cause { return p.media.refine(p.claim.Diagnose(now)) },
+		Diagnose: func(now time.Time) session.Cause { return p.absence.refine(p.media.refine(p.claim.Diagnose(now))) },
 	})
 	if err != nil {
 		p.claim.Close()
@@ -137,6 +139,7 @@ func (p *publisher) write(ctx context.Context, f bridge.Frame) {
 		return
 	}
 	p.bytes.Add(uint64(len(f.Data)))
+	p.absence.observe(f)
 	err := p.forward(ctx, f)
 	p.failure = err != nil
 	switch {
@@ -164,7 +167,7 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 		}
 	}
 	if p.media.claim == nil && p.cue.reached(f) {
-		if p.cue.video {
+		if p.cue.video || f.Announced.Video {
 			p.claim.ExpectVideo()
 		}
 		if err := p.claim.Start(); err != nil {

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/netip"
 	"net/url"
 	"sync"
 
@@ -21,7 +20,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -102,43 +100,6 @@ func (s *Service) Serve(ctx context.Context, e bridge.Encoder) {
 	if err != nil {
 		e.Refuse(s.cfg.Stages.Refuse(r.Protocol, session.RolePublisher, r.Room, r.Remote, err))
 	}
-}
-
-// Pull publishes a source's frames on this node until they end or ctx is done, and closes r. The
-// labels are those of a gate.Pass. It calls onAir when viewers get the frames. It returns the cause
-// of the end, or why the room refused the source.
-func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Reader, onAir func()) (session.Cause, error) {
-	defer func() { _ = r.Close() }()
-	var p *publisher
-	err := s.cfg.Stages.Gate.TakePlace(ctx, labels, func() (err error) {
-		p, err = s.openPublisher(labels, netip.Addr{})
-		return err
-	})
-	if err != nil {
-		return "", err
-	}
-	p.onAir = onAir
-	if k, ok := r.(bridge.KeyframeRequester); ok {
-		p.media.requestKeyframe = k.RequestKeyframe
-	}
-	metered := meter(r, memory.AccountOf(labels.Value))
-	var copying sync.WaitGroup
-	copying.Go(func() {
-		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
-		p.finish(copyFrames(ctx, metered, labels.Protocol, func(f bridge.Frame) { p.write(ctx, f) }, log))
-	})
-	select {
-	case <-p.ended():
-	case <-ctx.Done():
-		cause := session.CauseDeleted
-		if errors.Is(context.Cause(ctx), gate.ErrGaveWay) {
-			cause = session.CauseOverloaded
-		}
-		p.session.Close(cause)
-	}
-	_ = metered.Close()
-	copying.Wait()
-	return p.close(session.CauseDeleted), nil
 }
 
 // Reconnect asks the entry node of a session to move it to the room's owner. It reports false

@@ -101,7 +101,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 				defer s.close()
 				write = s.write
 			}
-			ended <- copyFrames(ctx, r, st.request.Protocol, write, log)
+			ended <- causeOf(copyFrames(ctx, r, st.request.Protocol, write, log))
 		})
 		cause = st.follow(ctx)
 		if len(ended) > 0 {
@@ -180,7 +180,7 @@ func (st *stream) open(ctx context.Context, h hello) error {
 func (s *Service) admit(ctx context.Context, c admit.Client, h hello) (p *publisher, err error) {
 	c.Resumed, c.Query = h.Resumed, h.Query
 	err = s.cfg.Stages.Open(ctx, c, func(labels session.Labels) (err error) {
-		if p, err = s.openPublisher(labels, c.Remote); err == nil {
+		if p, err = s.openPublisher(labels, c.Remote, nil); err == nil {
 			p.cue = h.cue()
 		}
 		return err

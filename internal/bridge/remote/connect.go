@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"sync"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/dial"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 	"github.com/sluicemedia/sluice/internal/bridge/rtsp"
 	"github.com/sluicemedia/sluice/session"
@@ -39,14 +41,20 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	if err != nil {
 		return t.failure(err)
 	}
-	ended, err := cfg.Ingest(ctx, labels, reader, func() {
-		started()
-		t.report(live, "")
+	started = sync.OnceFunc(started)
+	ended, err := cfg.Ingest(ctx, labels, reader, func(s ingest.SourceStatus) {
+		state := connecting
+		if s.OnAir {
+			state = live
+			started()
+		}
+		t.reportFault(state, sourceFault(s))
 	})
 	if err != nil {
 		return t.refusalOf(err)
 	}
-	return Fault{Cause: string(cmp.Or(ended, session.CausePeerClosed))}
+	ended.Cause = cmp.Or(ended.Cause, session.CausePeerClosed)
+	return sourceFault(ended)
 }
 
 // push is the connection of a destination.

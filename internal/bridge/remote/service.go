@@ -17,6 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/base/workset"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/restream"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
@@ -42,7 +43,7 @@ type Config struct {
 	Dialer bridge.Dialer
 	Key    *Key
 	// Ingest is ingest.Service.Pull.
-	Ingest func(ctx context.Context, labels session.Labels, r bridge.Reader, live func()) (session.Cause, error)
+	Ingest func(ctx context.Context, labels session.Labels, r bridge.Reader, report func(ingest.SourceStatus)) (ingest.SourceStatus, error)
 
 	Reconcile func(room string)                          // room.Service.Reconcile
 	Recorded  func(room string) (publications []string)  // record.Requests.Publications

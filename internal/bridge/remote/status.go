@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/dial"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/restream"
 )
 
@@ -51,6 +52,15 @@ func faultOf(err error) Fault {
 	}
 	if untrusted, ok := errors.AsType[*dial.CertificateError](err); ok {
 		f.SeenFingerprint = untrusted.Fingerprint
+	}
+	return f
+}
+
+// sourceFault describes the session of a source.
+func sourceFault(s ingest.SourceStatus) Fault {
+	f := Fault{Cause: string(s.Cause), Detail: detailOf(s.Err)}
+	if advice, ok := s.Cause.Advice(); ok && f.Detail == "" {
+		f.Detail = advice.Title
 	}
 	return f
 }

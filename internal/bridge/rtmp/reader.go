@@ -50,6 +50,11 @@ func (r *reader) Close() error { return r.conn.socket.Close() }
 // much again for its chunk streams and the records of TLS.
 const connectionSize = 2 * bufferSize
 
+// Announced implements bridge.Announcer, by the sequence headers.
+func (r *reader) Announced() bridge.Tracks {
+	return bridge.Tracks{Audio: r.audio.format != nil, Video: r.video.format != nil}
+}
+
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) {
 	r.conn.chunks.report = report

@@ -3,6 +3,7 @@ package rtsp
 import (
 	"io"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/pion/rtcp"
@@ -31,6 +32,9 @@ type reader struct {
 
 	awaitsVideo bool             // there is a video track, and it has had no frame
 	report      func(change int) // of the sizes of tracks; nil without Meter
+
+	undecodedSince time.Time // the first packet of video after its last frame; zero without one
+	lacksKeyframe  atomic.Bool
 }
 
 func newReader(c *client, tracks []*track) *reader {
@@ -46,6 +50,9 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 		}
 		now := time.Now()
 		if now.Sub(began) > frameTimeout {
+			if r.LacksKeyframe() {
+				return f, bridge.ErrNoKeyframe
+			}
 			return f, malformed("no frame can be decoded")
 		}
 		if progress { // reports and responses do not count
@@ -58,6 +65,14 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 	f, r.ready = r.ready[0], r.ready[1:]
 	return f, nil
 }
+
+// Announced implements bridge.Announcer, by the SDP.
+func (r *reader) Announced() bridge.Tracks {
+	return bridge.Tracks{Audio: !r.tracks[len(r.tracks)-1].video, Video: r.tracks[0].video}
+}
+
+// LacksKeyframe implements bridge.Diagnoser.
+func (r *reader) LacksKeyframe() bool { return r.lacksKeyframe.Load() }
 
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) { r.report = report }
@@ -119,7 +134,9 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 	}
 	t.size += p.MarshalSize() + packetOverhead
 	r.clocks.advance(&t.clock, p.Timestamp, now)
+	decoded := false
 	t.depacketizer.push(p, func(timestamp uint32, f bridge.Frame) {
+		decoded = true
 		t.hasFrames = true
 		t.clock.probeRate(timestamp, durationOf(f))
 		f.PTS = t.clock.at(timestamp)
@@ -129,6 +146,19 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 			r.ready = append(r.ready, f)
 		}
 	})
+	if t.video {
+		r.watchVideo(decoded, now)
+	}
+}
+
+// watchVideo notes whether a packet of video has completed a frame.
+func (r *reader) watchVideo(decoded bool, now time.Time) {
+	if decoded {
+		r.undecodedSince = time.Time{}
+	} else if r.undecodedSince.IsZero() {
+		r.undecodedSince = now
+	}
+	r.lacksKeyframe.Store(!decoded && now.Sub(r.undecodedSince) >= bridge.SilenceTimeout)
 }
 
 // handleRTCP reads the parts of a compound packet separately, because cameras send invalid SDES.

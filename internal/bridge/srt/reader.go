@@ -43,6 +43,14 @@ func (r *reader) Read() (bridge.Frame, error) {
 	return bridge.Frame{}, net.ErrClosed
 }
 
+// Announced implements bridge.Announcer, by the program map.
+func (r *reader) Announced() (kinds bridge.Tracks) {
+	for _, t := range r.demuxer.tracks {
+		kinds.Audio, kinds.Video = kinds.Audio || !t.video, kinds.Video || t.video
+	}
+	return kinds
+}
+
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) { r.from.report.Store(&report) }
 

@@ -31,7 +31,7 @@ func Numbered(e *env.Env, quirks ...Quirk) Device {
 
 // Number returns the number of a frame of Numbered.
 func Number(frame []byte) (n int) {
-	for _, b := range frame[len(frame)-3:] {
+	for _, b := range frame[max(0, len(frame)-3):] {
 		n = n<<7 | int(b&0x7f)
 	}
 	return n

@@ -1,9 +1,13 @@
 package encoders_test
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
@@ -35,5 +39,29 @@ func TestRoomInfoExplainsMissingAudio(t *testing.T) {
 		_ = main.Close() // the encoder's goroutine notices it
 		want("?publication=main", "")
 		c.Call("query-malformed", "GET", "/v1/rooms/demo/info?publication=a/b", viewer, "")
+	})
+}
+
+// The encoders send both sequence headers, to a node that forwards their streams or to the owner.
+func TestAnnouncedTrackIsMissed(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c := startCluster(t)
+		for i, n := range c.nodes[:2] {
+			for name, sent := range map[string][2]*bridge.Format{"no-audio": {nil, h264}, "no-video": {opus, nil}} {
+				w, err := connect(t, n, fmt.Sprint(name, i, "/", c.StreamKey().Secret), opus, h264)
+				if err != nil {
+					t.Fatal(err)
+				}
+				startEncoder(t, w, sent[0], sent[1])
+			}
+		}
+		time.Sleep(15 * time.Second)
+		type item struct{ Publication, Cause string }
+		list := fixture.Decode[struct{ Items []item }](t, c.nodes[0].DoJSON(t, "GET", "/v1/rooms/demo/sessions", admin, "")).Items
+		list = slices.DeleteFunc(list, func(s item) bool { return s.Publication == "" }) // the viewer of startCluster
+		if len(list) != 4 || slices.ContainsFunc(list, func(s item) bool { return s.Cause != strings.TrimRight(s.Publication, "01") }) {
+			t.Errorf("got %v, want four sessions with the causes that they are named for", list)
+		}
 	})
 }

@@ -2,6 +2,7 @@ package remotes_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -114,4 +115,34 @@ func TestBurstOfACameraIsRecorded(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestMissingTrackHasACause(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		quirks                     []camera.Quirk
+		audio, state, cause, words string
+	}{
+		"no keyframe":       {[]camera.Quirk{camera.NoKeyframes}, "PCMU/8000", "live", "no-keyframe", "keyframe"},
+		"no keyframe alone": {[]camera.Quirk{camera.NoKeyframes}, "", "connecting", "no-keyframe", "keyframe"},
+		"no video":          {[]camera.Quirk{camera.NoVideo}, "PCMU/8000", "live", "no-video", "announced"},
+		"no audio":          {[]camera.Quirk{camera.NoAudio}, "PCMU/8000", "live", "no-audio", "announced"},
+		"audio refused":     {[]camera.Quirk{camera.AudioRefused}, "PCMU/8000", "live", "no-audio", "announced"},
+		"unknown audio":     {nil, "GSM/8000", "live", "audio-codec", "format"},
+		"UDP blocked":       {[]camera.Quirk{camera.UDPOnly, camera.OtherSender}, "", "retrying", "publisher-silent", "UDP"},
+		"G.722":             {nil, "G722/8000", "live", "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				device, n := camera.Numbered(sim.ClientEnv(t), c.quirks...), startNode(t)
+				device.Audio.RTPMap = c.audio
+				send(t, n, "PUT", source, `{"url":"`+device.Start(t)+`"}`, 201)
+				time.Sleep(15 * time.Second)
+				got := fixture.Decode[remote](t, send(t, n, "GET", source, "", 200))
+				if got.State != c.state || got.Cause != c.cause || !strings.Contains(got.Detail, c.words) {
+					t.Errorf("got %+v, want %s with the cause %q and %q in the detail", got, c.state, c.cause, c.words)
+				}
+			})
+		})
+	}
 }
