@@ -93,3 +93,11 @@ func (p *parameterSets) missing(timestamp uint32) []byte {
 	}
 	return head
 }
+
+// ParameterSets returns the last parameter sets of an H264 or H265 track. Those that are not known
+// are nil. The caller must not modify them.
+func (t *Track) ParameterSets() (vps, sps, pps []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.params.vps, t.params.sps, t.params.pps
+}

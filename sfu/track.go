@@ -115,7 +115,7 @@ type Track struct {
 	inserted        seqMapper
 	scanner         bitstream.Scanner
 	headers         headerBuffer
-	params          parameterSets
+	params          parameterSets // changed under the track's lock, for ParameterSets
 	order           reorderDetector
 	h265Order       bitstream.H265Order
 	// needsReformat is set when the profile is first detected, because viewers may have

@@ -162,7 +162,7 @@ func (c *conn) describe(ctx context.Context, req request) response {
 	}
 	c.viewer = v
 	pending.Of(c.Conn).Admit()
-	if err := v.awaitTracks(c.server.Rooms); err != nil {
+	if err := v.awaitTracks(); err != nil {
 		return c.refusal(r, err)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(setupTimeout))

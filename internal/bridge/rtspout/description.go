@@ -1,15 +1,17 @@
 package rtspout
 
 import (
+	"encoding/base64"
 	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/internal/media/playout"
 )
 
-// profileParameter matches the only format parameters that are taken from a publisher. Parameter
-// sets precede each keyframe, and those in an SDP would outlast a change of publisher.
+// profileParameter matches the only format parameters that are taken from a publisher's SDP.
 var profileParameter = regexp.MustCompile(`\bprofile(-level-id|-id)?=[[:xdigit:]]{1,6}\b`)
 
 // describe returns the SDP of a presentation.
@@ -24,12 +26,35 @@ func describe(name string, streams []*stream) string {
 		case s.carries(webrtc.MimeTypeOpus):
 			rtpmap, parameters = rtpmap+"/2", []string{"sprop-stereo=1"}
 		}
+		parameters = append(parameters, s.parameterSets...)
 		b = fmt.Appendf(b, "m=%s 0 RTP/AVP %d\r\na=control:%s\r\na=rtpmap:%[2]d %[4]s\r\n", s.kind, s.payloadType, s.control(), rtpmap)
 		if len(parameters) > 0 {
 			b = fmt.Appendf(b, "a=fmtp:%d %s\r\n", s.payloadType, strings.Join(parameters, ";"))
 		}
 	}
 	return string(b)
+}
+
+// describeSets sets the parameter sets of a stream from the best layer that has them, and reports
+// whether it lacks none. Some clients create their decoder from the SDP. The sets before each
+// keyframe then replace these.
+func describeSets(s *stream, layers []*playout.Layer) bool {
+	if !s.carries(webrtc.MimeTypeH264) && !s.carries(webrtc.MimeTypeH265) {
+		return true
+	}
+	encode := base64.StdEncoding.EncodeToString
+	for _, l := range layers {
+		switch vps, sps, pps := l.Track.ParameterSets(); {
+		case !s.carries("video/" + l.Codec), sps == nil, pps == nil:
+			continue
+		case s.carries(webrtc.MimeTypeH264):
+			s.parameterSets = []string{"sprop-parameter-sets=" + encode(sps) + "," + encode(pps)}
+		default:
+			s.parameterSets = []string{"sprop-vps=" + encode(vps), "sprop-sps=" + encode(sps), "sprop-pps=" + encode(pps)}
+		}
+		return true
+	}
+	return false
 }
 
 // payloadTypeOf returns a codec's static payload type (RFC 3551 section 6), or a dynamic one.

@@ -24,13 +24,14 @@ const (
 // stream is one track of a viewer. It implements sfu.Output. It puts packets in order, which
 // clients do not do over TCP, and numbers them continuously across sources.
 type stream struct {
-	kind        string
-	codec       webrtc.RTPCodecCapability
-	payloadType uint8
-	ssrc        uint32
-	hold        time.Duration
-	channels    *[2]int // of RTP and RTCP; nil before SETUP
-	queued      chan<- struct{}
+	kind          string
+	codec         webrtc.RTPCodecCapability
+	payloadType   uint8
+	parameterSets []string // as format parameters
+	ssrc          uint32
+	hold          time.Duration
+	channels      *[2]int // of RTP and RTCP; nil before SETUP
+	queued        chan<- struct{}
 
 	mu         sync.Mutex       // guards the fields below; taken under the track's lock
 	source     egress.Source    // nil while unbound

@@ -18,22 +18,18 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-const (
-	// publisherTimeout is how long DESCRIBE waits for a publisher. Clients give up after 10 s.
-	publisherTimeout = 8 * time.Second
-	// secondTrackTimeout is how long after its start a publication may still get its other track.
-	secondTrackTimeout = 2 * time.Second
-	pollInterval       = 50 * time.Millisecond
-	reportInterval     = time.Second
-)
+const reportInterval = time.Second
 
 // viewer is a client's session and subscription.
 type viewer struct {
 	session *session.Session
+	rooms   *sfu.Rooms
 	sub     *sfu.Subscription
 	streams []*stream     // video first; set by awaitTracks
 	queued  chan struct{} // signals that a stream has packets
 	sent    atomic.Uint64 // bytes
+
+	publisher string // the session whose tracks the streams are for
 }
 
 // admit opens a session on this node, whose end closes conn.
@@ -73,7 +69,7 @@ func (s *Server) admit(ctx context.Context, r bridge.Request, conn io.Closer) (v
 }
 
 func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (_ *viewer, err error) {
-	v, id := &viewer{queued: make(chan struct{}, 1)}, s.Sessions.NewID()
+	v, id := &viewer{rooms: s.Rooms, queued: make(chan struct{}, 1)}, s.Sessions.NewID()
 	opened := make(chan struct{}) // closed once v.session has its final value
 	defer close(opened)
 	v.sub, err = s.Rooms.Subscribe(labels.Room, labels.Publication, sfu.SubscriptionConfig{
@@ -105,41 +101,6 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 
 func (v *viewer) diagnose(now time.Time) session.Cause { return session.Cause(v.sub.Diagnose(now)) }
 
-// awaitTracks creates the streams once the publication's tracks are known, because RTSP cannot
-// add one later. It returns sfu.ErrNotLive if there are none in time.
-func (v *viewer) awaitTracks(rooms *sfu.Rooms) error {
-	for deadline, seen := time.Now().Add(publisherTimeout), false; ; {
-		v.streams = newStreams(v.sub.Codecs(), v.queued)
-		if len(v.streams) == 1 && !seen {
-			seen = true
-			deadline = slices.MinFunc([]time.Time{deadline, v.liveSince(rooms).Add(secondTrackTimeout)}, time.Time.Compare)
-		}
-		switch late := !time.Now().Before(deadline); {
-		case late && len(v.streams) == 0:
-			return sfu.ErrNotLive
-		case late || len(v.streams) == 2:
-			return nil
-		}
-		select {
-		case <-time.After(pollInterval):
-		case <-v.session.Done():
-			return sfu.ErrNotLive
-		}
-	}
-}
-
-// liveSince returns when the viewer's publication began.
-func (v *viewer) liveSince(rooms *sfu.Rooms) time.Time {
-	labels := v.session.Info().Labels
-	info, _ := rooms.Info(labels.Room)
-	for _, p := range info.Publications {
-		if p.Name == cmp.Or(labels.Publication, info.Program) {
-			return p.Since
-		}
-	}
-	return time.Now()
-}
-
 // send writes the streams that were set up until the session ends.
 func (v *viewer) send(write func([]byte) error) {
 	outputs := map[string]sfu.Output{}
@@ -160,7 +121,7 @@ func (v *viewer) send(write func([]byte) error) {
 			return
 		case <-v.queued:
 		case now := <-ticker.C:
-			if v.diagnose(now) == session.CauseCodecRefused { // the client needs a new SDP
+			if v.diagnose(now) == session.CauseCodecRefused || v.missesVideo() { // the client needs a new SDP
 				v.session.Close(session.CauseCodecRefused)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +96,44 @@ func TestWaitsForVideoOfCamera(t *testing.T) {
 		r.Call("", "PUT", "/v1/rooms/demo/sources/main", admin, `{"on_demand":true,"url":"`+cam.URL+`"}`)
 		r.play(viewerKey).wantMedia()
 	})
+}
+
+func TestClientReturnsForLateVideo(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		r := startRoom(t, fixture.WithDialLoopback)
+		l, err := sim.ClientEnv(t).ListenTCP("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		cam := camera.Start(t, l, camera.Config{Audio: true, FirstKeyframe: 20 * time.Second})
+		r.Call("", "PUT", "/v1/rooms/demo/sources/main", admin, `{"on_demand":true,"url":"`+cam.URL+`"}`)
+		r.dial(viewerKey).do(404, "DESCRIBE", "", "")
+		c := r.dial(viewerKey)
+		c.do(200, "DESCRIBE", "", "")
+		c.do(200, "SETUP", "/track=audio", "RTP/AVP/TCP;interleaved=2-3")
+		c.do(200, "PLAY", "/", "")
+		if n := c.read(2 * time.Second); n[2] == 0 {
+			t.Errorf("got %v packets, want audio", n)
+		}
+		c.wantEnd(6 * time.Second)
+		r.play(viewerKey).wantMedia()
+	})
+}
+
+func TestDescriptionHasParameterSets(t *testing.T) {
+	for codec, want := range map[string]int{"H264": 2, "H265": 3} {
+		t.Run(codec, func(t *testing.T) {
+			clip := recordingtest.Video(t, codec, recordingtest.Small)
+			sim.Run(t, func(t *testing.T) {
+				r := startRoom(t)
+				r.publishClips("main", clip, recordingtest.FakeAudio())
+				sets := r.pull()(true).Format.ParameterSets // those of the SDP
+				if len(sets) != want || slices.ContainsFunc(sets, func(set []byte) bool { return !bytes.Contains(clip.Frames[0], set) }) {
+					t.Errorf("got the sets %x, want the %d of the keyframe", sets, want)
+				}
+			})
+		})
+	}
 }
 
 func TestStalledClientDelaysNobody(t *testing.T) {

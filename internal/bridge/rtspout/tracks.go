@@ -1,0 +1,75 @@
+package rtspout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	// publisherTimeout is how long DESCRIBE waits for a publisher. Clients give up after 10 s.
+	publisherTimeout = 8 * time.Second
+	// secondTrackTimeout is how long after its start a publication may still get its other track,
+	// and announcedVideoTimeout the same for video that it has announced.
+	secondTrackTimeout, announcedVideoTimeout = 2 * time.Second, 7 * time.Second
+	pollInterval                              = 50 * time.Millisecond
+)
+
+// awaitTracks creates the streams once the publication's tracks are known, because RTSP cannot
+// add one later. It returns sfu.ErrNotLive if they are not known in time, so that the client returns.
+func (v *viewer) awaitTracks() error {
+	for deadline := time.Now().Add(publisherTimeout); ; {
+		v.streams = newStreams(v.sub.Codecs(), v.queued)
+		late := !time.Now().Before(deadline)
+		if len(v.streams) > 0 && v.completeStreams(late) {
+			return nil
+		}
+		if late {
+			return sfu.ErrNotLive
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-v.session.Done():
+			return sfu.ErrNotLive
+		}
+	}
+}
+
+// completeStreams adds the parameter sets, and reports whether nothing more is worth waiting for.
+func (v *viewer) completeStreams(late bool) bool {
+	program, since := v.program()
+	v.publisher = program.Session
+	if program.ExpectsVideo && v.streams[0].kind != "video" {
+		return time.Since(since) >= announcedVideoTimeout
+	}
+	hasSets := describeSets(v.streams[0], slices.Concat(program.Sources, program.Rungs))
+	return hasSets && len(v.streams) == 2 || late || time.Since(since) >= secondTrackTimeout
+}
+
+// missesVideo reports whether the publisher has begun its video after the client got its SDP.
+func (v *viewer) missesVideo() bool {
+	if v.streams[0].kind == "video" || len(newStreams(v.sub.Codecs(), nil)) < 2 {
+		return false
+	}
+	program, _ := v.program()
+	return program.Session == v.publisher
+}
+
+// program returns what the viewer plays, and when that began.
+func (v *viewer) program() (p playout.Program, since time.Time) {
+	labels := v.session.Info().Labels
+	follower, err := v.rooms.Follow(labels.Room)
+	if err != nil { // the session ends with the room
+		return p, time.Now()
+	}
+	defer follower.Close()
+	p = playout.ReadProgram(follower, labels.Publication)
+	for _, o := range follower.Offers() {
+		if o.Publication == p.Publication {
+			return p, o.Since
+		}
+	}
+	return p, time.Now()
+}
