@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/dial"
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
+	"github.com/sluicemedia/sluice/internal/bridge/restream"
 	"github.com/sluicemedia/sluice/internal/bridge/rtc"
 	"github.com/sluicemedia/sluice/internal/bridge/rtsp"
 	"github.com/sluicemedia/sluice/session"
@@ -60,7 +61,7 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 // push is the connection of a destination.
 func (t *task) push(ctx context.Context, labels session.Labels, started func()) Fault {
 	report := func(state, cause string) {
-		t.report(state, cause)
+		t.reportFault(state, Fault{Cause: cause, Detail: restream.DetailOf(cause)})
 		if state != connecting {
 			started()
 		}

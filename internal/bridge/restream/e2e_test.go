@@ -95,3 +95,13 @@ func TestE2EPushBySRT(t *testing.T) {
 		t.Errorf("got %s with a step of %v, want AAC without holes", sound[0].Format.Codec, longestStep(sound))
 	}
 }
+
+func TestE2EAudioGetsAPicture(t *testing.T) {
+	t.Parallel()
+	s := newStudio(t)
+	s.pusher.cfg.FFmpeg = ffmpeg.New(recordingtest.Program(t), nil)
+	s.publish("main", &stream{codec: frames.Opus, clip: recordingtest.Tone(t).Frames})
+	s.push("rtmp", "")
+	testwait.Eventually(t, "both tracks arrive", func() bool { return len(s.track(true)) > blackGOP && len(s.track(false)) > 50 })
+	s.wantTrack(true, "black")
+}

@@ -11,7 +11,8 @@ import (
 )
 
 // muxedOutput is the output for a container, as in RTMP and SRT. It converts the audio to AAC,
-// fills the pauses of both tracks, and interleaves them.
+// fills the pauses of both tracks, and interleaves them. Platforms need both tracks, so a missing
+// one is silent or black.
 type muxedOutput struct {
 	*destination
 	video       *videoTrack
@@ -21,7 +22,7 @@ type muxedOutput struct {
 
 	conn *connection
 	send func(bridge.Frame)
-	aac  *aacTrack // nil without hasAAC
+	aac  *aacTrack
 }
 
 func newMuxedOutput(ctx context.Context, d *destination, video *videoTrack) *muxedOutput {
@@ -30,27 +31,32 @@ func newMuxedOutput(ctx context.Context, d *destination, video *videoTrack) *mux
 
 func (o *muxedOutput) carriesAudio(string) bool { return o.hasAAC }
 
-func (o *muxedOutput) mutedVideo(_ *playout.Layer, now time.Duration) bridge.Frame {
-	f, _ := o.video.black(true, o.hasAAC, now) // the first one is always due
+func (o *muxedOutput) mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame {
+	if source != nil {
+		o.video.size = size{source.Width, source.Height}
+	}
+	f, _ := o.video.black(true, now) // the first one is always due
 	return f
 }
 
 func (o *muxedOutput) start(ctx context.Context, c *connection, _ string, now time.Duration) *aacTrack {
 	o.conn, o.send = c, c.queue.push
-	if !o.hasAAC {
-		return nil
-	}
-	if c.video != nil {
-		o.send = (&interleaver{send: c.queue.push, held: frameList{account: o.interleaved}}).push
-	}
 	encoder := playout.NewAACEncoder(o.FFmpeg, "destination audio", o.remote.Account, o.Log.With("room", o.room))
-	o.encoder.Go(func() { encoder.Run(ctx) })
+	if o.hasAAC {
+		o.send = (&interleaver{send: c.queue.push, held: frameList{account: o.interleaved}}).push
+		o.encoder.Go(func() { encoder.Run(ctx) })
+	}
 	o.aac = newAACTrack(encoder, o.send, c.origin, now)
 	c.audio = o.aac.format
 	return o.aac
 }
 
-func (o *muxedOutput) sendVideo(f bridge.Frame) { o.send(f) }
+func (o *muxedOutput) sendVideo(f bridge.Frame) {
+	if !o.hasAAC { // there is no audio to wait for
+		o.aac.fill(f.DTS)
+	}
+	o.send(f)
+}
 
 func (o *muxedOutput) sendAudio(f frame, now time.Duration) error {
 	o.aac.push(f, now)
@@ -58,13 +64,9 @@ func (o *muxedOutput) sendAudio(f frame, now time.Duration) error {
 }
 
 func (o *muxedOutput) fillPauses(audioIdle, videoMuted bool, now time.Duration) {
-	if o.aac != nil {
-		o.aac.pacer.Tick(now, audioIdle)
-	}
-	if o.conn.video != nil {
-		if f, ok := o.video.black(videoMuted, o.hasAAC, now); ok {
-			o.send(f)
-		}
+	o.aac.pacer.Tick(now, audioIdle)
+	if f, ok := o.video.black(videoMuted, now); ok {
+		o.sendVideo(f)
 	}
 }
 

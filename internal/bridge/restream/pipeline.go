@@ -28,8 +28,8 @@ const (
 type output interface {
 	// carriesAudio reports whether audio in a playout.Program's AudioCodec can be sent.
 	carriesAudio(codec string) bool
-	// mutedVideo returns the frame that starts a connection while the source is muted. A frame
-	// without data only gives the format and the time.
+	// mutedVideo returns the frame that starts a connection while the source is muted or nil. A
+	// frame without data only gives the time and the format, which is nil for no video.
 	mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame
 	// start sets the audio format of a connection that is about to open. It returns the track
 	// that converts the audio, or nil.
@@ -62,7 +62,8 @@ type pipeline struct {
 	aac     *aacTrack                 // nil unless the output converts the audio
 	encoded <-chan playout.AudioFrame // nil without aac
 
-	conn *connection // nil before start
+	conn      *connection // nil before start
+	audioOnly bool        // the connection began without a source of video
 }
 
 func newPipeline(d *destination) *pipeline {
@@ -145,7 +146,7 @@ func (p *pipeline) sendVideo(ctx context.Context, f bridge.Frame) error {
 	if p.conn == nil {
 		p.start(ctx, f.Format, f.DTS)
 	}
-	if p.conn.video == nil || p.conn.video.Codec != f.Format.Codec {
+	if p.audioOnly || p.conn.video.Codec != f.Format.Codec {
 		return errTracksChanged
 	}
 	p.output.sendVideo(f)
@@ -218,18 +219,24 @@ func (p *pipeline) startWithoutPicture(ctx context.Context, now time.Duration) e
 	case hasVideo && !program.Muted:
 		return p.videoErr
 	case hasVideo:
-		f := p.output.mutedVideo(program.Sources[0], now)
-		p.start(ctx, f.Format, f.DTS)
-		if f.Data != nil {
-			p.output.sendVideo(f)
-		}
+		p.startMuted(ctx, program.Sources[0], now)
 	case program.Audio == nil, program.ExpectsVideo && now-timelineStart < trackWait:
 	case !p.carriesAudio():
 		return errAudioCodec
 	default:
-		p.start(ctx, nil, now)
+		p.startMuted(ctx, nil, now)
 	}
 	return nil
+}
+
+// startMuted starts the connection without a picture of the source, which may be nil.
+func (p *pipeline) startMuted(ctx context.Context, source *playout.Layer, now time.Duration) {
+	f := p.output.mutedVideo(source, now)
+	p.audioOnly = source == nil
+	p.start(ctx, f.Format, f.DTS)
+	if f.Data != nil {
+		p.output.sendVideo(f)
+	}
 }
 
 // start opens the connection. video may be nil.
@@ -256,6 +263,8 @@ func (p *pipeline) state() (state, cause string) {
 		problem = errTooSlow
 	case p.program.Audio != nil && !p.carriesAudio(), p.aac != nil && p.aac.isFailing():
 		problem = errAudioCodec
+	case p.video.hasRareKeyframes():
+		problem = errRareKeyframes
 	}
 	return stateLive, CauseOf(cmp.Or(p.videoErr, problem))
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -111,7 +113,44 @@ func TestSilentPublisherKeepsTheConnection(t *testing.T) {
 			video.paused.Store(paused)
 			pass(15 * time.Second)
 		}
-		s.wantTrack(true, "a black a")
+		s.wantTrack(true, "a")
+		s.wantReports("idle", "connecting", "live")
+	})
+}
+
+// The studio has no ffmpeg, and the publisher no audio.
+func TestBothTracksAtOneSize(t *testing.T) {
+	inStudio(t, func(s *studio) {
+		s.publish("main", &stream{tag: "a", large: true})
+		pass(time.Second)
+		s.mute(true)
+		s.push("rtmp", "")
+		for _, muted := range []bool{true, false, true} {
+			s.mute(muted)
+			pass(3 * time.Second)
+		}
+		for _, f := range s.wantTrack(true, "black a black") {
+			var sps h264.SPS
+			if err := sps.Unmarshal(f.Format.ParameterSets[0]); err != nil || sps.Width() != 320 || sps.Height() != 192 {
+				s.t.Fatalf("%s: got %dx%d and %v, want 320x192", f.tag, sps.Width(), sps.Height(), err)
+			}
+		}
+		if sound := s.track(false); len(sound) < 400 || longestStep(sound) > 22*time.Millisecond {
+			s.t.Errorf("got %d frames of audio with a step of %v, want 9 s without holes", len(sound), longestStep(sound))
+		}
+	})
+}
+
+func TestWarnsOfRareKeyframes(t *testing.T) {
+	inStudio(t, func(s *studio) {
+		stop := s.publish("main", &stream{tag: "a", gop: 125})
+		s.push("rtmp", "")
+		pass(22 * time.Second)
+		s.wantReports("idle", "connecting", "live", "live rare-keyframes")
+		stop()
+		s.publish("main", &stream{tag: "b", gop: 100})
+		pass(20 * time.Second)
+		s.wantReports("idle", "connecting", "live", "live rare-keyframes", "live")
 	})
 }
 

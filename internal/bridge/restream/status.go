@@ -23,6 +23,7 @@ var (
 	errTooSlow       = errors.New("the destination does not keep up")
 	errVideoCodec    = errors.New("the video is not H264, and the room does not transcode it")
 	errBFrames       = errors.New("the video has B-frames, and the room does not transcode it")
+	errRareKeyframes = errors.New("keyframes are more than 4 s apart, which platforms may refuse; set the encoder to 2 s")
 	errAudioCodec    = errors.New("ffmpeg does not convert the audio to AAC, or WHIP cannot carry its codec")
 )
 
@@ -45,12 +46,24 @@ func CauseOf(err error) string {
 		return "too-slow"
 	case errors.Is(err, errVideoCodec), errors.Is(err, rtc.ErrVideoCodec):
 		return "video-codec"
+	case errors.Is(err, errRareKeyframes):
+		return "rare-keyframes"
 	case errors.Is(err, errBFrames):
 		return "b-frames"
 	case errors.Is(err, errAudioCodec), errors.Is(err, rtc.ErrAudioCodec):
 		return "audio-codec"
 	}
 	return "unreachable"
+}
+
+// DetailOf returns the words for a cause that Push reports while it runs, or "".
+func DetailOf(cause string) string {
+	for _, err := range []error{errTooSlow, errVideoCodec, errBFrames, errAudioCodec, errRareKeyframes} {
+		if CauseOf(err) == cause {
+			return err.Error()
+		}
+	}
+	return ""
 }
 
 // status reports each change of a state or its cause once.

@@ -18,6 +18,8 @@ const (
 	// blankAfter is how long the last picture stands while the next track is awaited.
 	blankAfter    = 500 * time.Millisecond
 	blackInterval = 80 * time.Millisecond
+	// maxGOP is the longest keyframe interval that platforms take, with a margin for odd frame rates.
+	maxGOP = 4200 * time.Millisecond
 )
 
 // videoTrack joins the frames of successive inputs at keyframes.
@@ -27,6 +29,10 @@ type videoTrack struct {
 	target  *input // replaces current at its next keyframe; may be nil
 	format  *bridge.Format
 	clock   videoClock
+	size    size // of the last picture; zero if it is not known
+	blacks  int  // black pictures since the last other one
+
+	gop, lastGOP time.Duration // since the last keyframe, and between the last two, without pauses
 
 	aimed      time.Duration // when target was set
 	settled    time.Duration // when current was last the target
@@ -74,16 +80,24 @@ func (v *videoTrack) take(f frame, now time.Duration) (bridge.Frame, bool) {
 	if f.from != v.current {
 		return bridge.Frame{}, false
 	}
-	v.shown = now
-	return v.stamp(f), true
+	before := v.clock.dts
+	out := v.stamp(f)
+	v.gop += min(out.DTS-before, time.Second)
+	if f.key {
+		v.size, v.gop, v.lastGOP = size{f.track.Width, f.track.Height}, 0, v.gop
+	}
+	v.shown, v.blacks = now, 0
+	return out, true
 }
 
-// black returns a black keyframe if one is due, because servers end a stream whose video is
-// missing. A picture that merely stands still is replaced only if no audio keeps the connection.
-func (v *videoTrack) black(muted, hasAudio bool, now time.Duration) (bridge.Frame, bool) {
-	if !hasAudio && now-v.shown >= bridge.SilenceTimeout/2 {
-		v.current = nil
-	}
+// hasRareKeyframes reports whether platforms would object to the keyframe interval.
+func (v *videoTrack) hasRareKeyframes() bool {
+	return v.muxed && v.current != nil && max(v.gop, v.lastGOP) > maxGOP
+}
+
+// black returns a black picture if one is due, because servers end a stream whose video is
+// missing or changes its size. A picture that merely stands still is not replaced.
+func (v *videoTrack) black(muted bool, now time.Duration) (bridge.Frame, bool) {
 	showsPicture := v.shown > v.blackened
 	keepsPicture := showsPicture && !muted && now-max(v.shown, v.aimed) < blankAfter
 	isDue := now-v.blackened >= blackInterval
@@ -91,8 +105,9 @@ func (v *videoTrack) black(muted, hasAudio bool, now time.Duration) (bridge.Fram
 		return bridge.Frame{}, false
 	}
 	v.blackened = now
-	track, data := playout.Black(frames.H264)
-	return v.stamp(frame{track: track, at: now, key: true, gap: true, data: data}), true
+	data, key := blackPicture(v.size.orDefault(), v.blacks)
+	v.blacks++
+	return v.stamp(frame{track: &frames.Track{Codec: frames.H264}, at: now, key: key, gap: key, data: data}), true
 }
 
 func (v *videoTrack) stamp(f frame) bridge.Frame {

@@ -20,6 +20,9 @@ type whipOutput struct {
 func (o *whipOutput) carriesAudio(codec string) bool { return rtpAudioFormat(codec) != nil }
 
 func (o *whipOutput) mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame {
+	if source == nil {
+		return bridge.Frame{PTS: now, DTS: now}
+	}
 	codec := source.Codec
 	if source.BFrames {
 		codec = frames.H264

@@ -1,8 +1,6 @@
 package packager
 
 import (
-	"math/bits"
-
 	bitio "github.com/bluenviron/mediacommon/v2/pkg/bits"
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
 
@@ -72,64 +70,28 @@ func (r *h264Repeater) picture() []byte {
 	if s == nil {
 		return nil
 	}
-	var pps bitWriter // section 7.3.2.2
-	pps.golomb(repeatPPS)
-	pps.golomb(uint64(s.ID))
-	pps.bits(0b00, 2)  // CAVLC, no field order
-	pps.bits(0b111, 3) // one slice group, one reference in each list
-	pps.bits(0b000, 3) // no weighted prediction
-	pps.bits(0b111, 3) // no quantizer offsets
-	pps.bits(0b100, 3) // slices control deblocking; no constrained intra, no redundant pictures
+	var pps nalu.Writer // section 7.3.2.2
+	pps.Golomb(repeatPPS)
+	pps.Golomb(uint64(s.ID))
+	pps.Bits(0b00, 2)  // CAVLC, no field order
+	pps.Bits(0b111, 3) // one slice group, one reference in each list
+	pps.Bits(0b000, 3) // no weighted prediction
+	pps.Bits(0b111, 3) // no quantizer offsets
+	pps.Bits(0b100, 3) // slices control deblocking; no constrained intra, no redundant pictures
 
-	var slice bitWriter
-	slice.golomb(0) // first_mb_in_slice
-	slice.golomb(5) // only P slices
-	slice.golomb(repeatPPS)
-	slice.bits(r.frameNum+1, int(s.Log2MaxFrameNumMinus4+4))
+	var slice nalu.Writer
+	slice.Golomb(0) // first_mb_in_slice
+	slice.Golomb(5) // only P slices
+	slice.Golomb(repeatPPS)
+	slice.Bits(r.frameNum+1, int(s.Log2MaxFrameNumMinus4+4))
 	if s.PicOrderCntType == 0 {
-		slice.bits(r.order+1, int(s.Log2MaxPicOrderCntLsbMinus4+4))
+		slice.Bits(r.order+1, int(s.Log2MaxPicOrderCntLsbMinus4+4))
 	}
-	slice.bits(0b00, 2) // the default reference list
-	slice.golomb(0)     // slice_qp_delta
-	slice.golomb(1)     // no deblocking
+	slice.Bits(0b00, 2) // the default reference list
+	slice.Golomb(0)     // slice_qp_delta
+	slice.Golomb(1)     // no deblocking
 
 	macroblocks := uint64(s.PicWidthInMbsMinus1+1) * uint64(s.PicHeightInMapUnitsMinus1+1)
-	slice.golomb(macroblocks) // mb_skip_run
-	return slice.appendNAL(pps.appendNAL(nil, 0x60|byte(h264.NALUTypePPS)), byte(h264.NALUTypeNonIDR))
-}
-
-// bitWriter builds the payload of a NAL unit.
-type bitWriter struct {
-	data []byte
-	n    int // bits written
-}
-
-// bits writes the low n bits of v.
-func (w *bitWriter) bits(v uint64, n int) {
-	for i := n - 1; i >= 0; i-- {
-		if w.n%8 == 0 {
-			w.data = append(w.data, 0)
-		}
-		w.data[w.n/8] |= byte(v>>i&1) << (7 - w.n%8)
-		w.n++
-	}
-}
-
-func (w *bitWriter) golomb(v uint64) { w.bits(v+1, 2*bits.Len64(v+1)-1) }
-
-// appendNAL ends the payload and appends it to b as a length-prefixed NAL unit.
-func (w *bitWriter) appendNAL(b []byte, header byte) []byte {
-	w.bits(1, 1)
-	nal, zeros := []byte{header}, 0
-	for _, c := range w.data {
-		if zeros == 2 && c <= 3 { // emulation prevention, section 7.4.1
-			nal, zeros = append(nal, 3), 0
-		}
-		zeros++
-		if c != 0 {
-			zeros = 0
-		}
-		nal = append(nal, c)
-	}
-	return nalu.Append(b, nal)
+	slice.Golomb(macroblocks) // mb_skip_run
+	return slice.AppendTo(pps.AppendTo(nil, 0x60|byte(h264.NALUTypePPS)), byte(h264.NALUTypeNonIDR))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/frameio"
+	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -277,28 +278,28 @@ func fakeH264(width int, key bool, tag string) []byte {
 }
 
 func fakeH264OfSize(width, height int, key bool, tag string) []byte {
-	var slice bitWriter
-	slice.golomb(0)
-	slice.golomb(5)
-	slice.golomb(0)
-	slice.bits(0xffff, 17)
+	var slice nalu.Writer
+	slice.Golomb(0)
+	slice.Golomb(5)
+	slice.Golomb(0)
+	slice.Bits(0xffff, 17)
 	for _, c := range []byte(tag) {
-		slice.bits(uint64(c), 8)
+		slice.Bits(uint64(c), 8)
 	}
 	if !key {
-		return slice.appendNAL(nil, 0x41)
+		return slice.AppendTo(nil, 0x41)
 	}
-	var sps, pps bitWriter
-	sps.bits(0x42e01f, 24)
+	var sps, pps nalu.Writer
+	sps.Bits(0x42e01f, 24)
 	for _, v := range []uint64{0, 0, 2, 1} { // ID, frame_num size, order type, references
-		sps.golomb(v)
+		sps.Golomb(v)
 	}
-	sps.bits(0, 1)
-	sps.golomb(uint64(width/16 - 1))
-	sps.golomb(uint64(height/16 - 1))
-	sps.bits(0b1100, 4)
-	pps.bits(0xce3c, 16)
-	return slice.appendNAL(pps.appendNAL(sps.appendNAL(nil, 0x67), 0x68), 0x65)
+	sps.Bits(0, 1)
+	sps.Golomb(uint64(width/16 - 1))
+	sps.Golomb(uint64(height/16 - 1))
+	sps.Bits(0b1100, 4)
+	pps.Bits(0xce3c, 16)
+	return slice.AppendTo(pps.AppendTo(sps.AppendTo(nil, 0x67), 0x68), 0x65)
 }
 
 var tagPattern = regexp.MustCompile(`#(\w+):(\d+)#`)
