@@ -50,12 +50,15 @@ func narrowL24(in []byte) []byte {
 	return out
 }
 
+// g726Bits holds the bits of a sample.
+var g726Bits = map[string]int{"G726-16": 2, "G726-24": 3, "G726-32": 4, "G726-40": 5}
+
 // newG726 returns nil for an unknown variant. Samples begin at the lowest bit, unless the name has
 // the prefix AAL2 (RFC 3551 section 4.5.4).
 func newG726(e encoding) depacketizer {
 	name, highestFirst := strings.CutPrefix(e.name, "AAL2-")
 	format := &bridge.Format{Codec: name, Rate: e.rate, Channels: e.channels}
-	bits := map[string]int{"G726-16": 2, "G726-24": 3, "G726-32": 4, "G726-40": 5}[name]
+	bits := g726Bits[name]
 	switch {
 	case bits == 0:
 		return nil
@@ -87,7 +90,11 @@ func durationOf(f bridge.Frame) time.Duration {
 	case bridge.AAC:
 		samples = mpeg4audio.SamplesPerAccessUnit
 	default:
-		return 0
+		bits, known := g726Bits[f.Format.Codec]
+		if !known {
+			return 0
+		}
+		samples = 8 * samples / bits
 	}
 	return rtptime.Duration(int64(samples), int64(max(1, f.Format.Rate)))
 }

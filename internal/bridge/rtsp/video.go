@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,6 +88,7 @@ func (v *video) push(p *rtp.Packet, emit emitter) {
 		v.seq++ // a gap
 	}
 	v.previous = p.Header
+	payloads = slices.DeleteFunc(payloads, v.isPrivate)
 	// The assembler's time advances only with each payload, so that it
 	// gives up a gap at once, but never ends a frame by a timeout.
 	for i, payload := range payloads {
@@ -98,9 +100,6 @@ func (v *video) push(p *rtp.Packet, emit emitter) {
 			v.lastFrame, v.hasFrame = timestamp, true
 		} else if v.hasFrame && timestamp == v.lastFrame && v.precedesPicture(payload) {
 			timestamp++ // it belongs to the next picture
-		}
-		if v.isPrivate(payload) {
-			payload = nil // like padding
 		}
 		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: timestamp, Marker: marker, Payload: payload, Arrived: now})
 		for u, ok := v.assembler.Next(now); ok; u, ok = v.assembler.Next(now) {
