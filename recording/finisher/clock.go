@@ -118,7 +118,7 @@ func place(audio, video []*segment) {
 		offset := measured[0].offset - lag
 		if i > 0 { // round the gap to whole frames, so that silence fills it exactly
 			gap := s.first() + offset - audio[i-1].end()
-			offset += gap.Round(silenceDuration) - gap
+			offset += gap.Round(s.silence()) - gap
 		}
 		s.move(curve{{0, offset}})
 		lag = measured[len(measured)-1].offset - offset

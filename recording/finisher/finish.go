@@ -129,7 +129,7 @@ func (a *assembly) container() (format string, write func(io.Writer, *frames.Mov
 		return slices.ContainsFunc(a.movie.Tracks, func(t frames.Track) bool { return slices.Contains(codecs, t.Codec) })
 	}
 	switch {
-	case has(frames.PCMU, frames.PCMA, frames.G722):
+	case has(frames.PCMU, frames.PCMA, frames.G722), has(frames.AAC) && has(frames.VP8):
 		return formatMatroska, matroska.Write
 	case has(frames.VP8):
 		return formatWebM, matroska.WriteWebM

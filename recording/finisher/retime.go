@@ -231,7 +231,7 @@ func (s *segment) placeAudio() {
 	var shift time.Duration
 	for i := range s.samples {
 		if lag := delays[i] - delays[0] - shift; lag >= maxAudioLag || afterHole[i] {
-			shift += max(0, lag.Round(silenceDuration))
+			shift += max(0, lag.Round(s.silence()))
 		}
 		s.samples[i].Time += shift
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
@@ -18,10 +19,19 @@ const (
 	maxOverlap = 120 * time.Millisecond
 )
 
+// silence returns the duration of a frame of silence in an audio segment.
+func (s *segment) silence() time.Duration {
+	if s.Track.Codec == frames.AAC {
+		return s.Track.Duration(nil)
+	}
+	return silenceDuration
+}
+
 // silenceFiller inserts silence into the gaps of an audio track. Without it, players
 // that count samples would run ahead of the video.
 type silenceFiller struct {
 	whole, half frames.Sample
+	duration    time.Duration // of whole
 	left        int           // samples that may still be added
 	end         time.Duration // end of the audio so far
 }
@@ -30,16 +40,20 @@ type silenceFiller struct {
 // video, and to audio no more than the time that passed on the node, whatever the timestamps say.
 func (a *assembly) newSilenceFiller(desc *frames.Track, begin time.Duration) *silenceFiller {
 	if desc.Kind != spool.Audio {
-		return &silenceFiller{}
+		return &silenceFiller{duration: silenceDuration}
 	}
 	sample := func(data []byte) frames.Sample {
 		a.movie.Sources = append(a.movie.Sources, bytes.NewReader(data))
 		return frames.Sample{Track: uint8(len(a.movie.Tracks)), Source: uint16(len(a.movie.Sources) - 1), Size: uint32(len(data)), Key: true}
 	}
-	return &silenceFiller{
-		whole: sample(frames.Silence(desc.Codec)), half: sample(frames.HalfSilence(desc.Codec)),
-		left: int(min(a.elapsed+time.Minute, maxSilence) / silenceDuration), end: begin % silenceDuration,
+	var f silenceFiller
+	if desc.Codec == frames.AAC { // all its frames have one length
+		f = silenceFiller{whole: sample(aac.Format{Channels: desc.Channels}.Silence()), duration: desc.Duration(nil)}
+	} else {
+		f = silenceFiller{whole: sample(frames.Silence(desc.Codec)), half: sample(frames.HalfSilence(desc.Codec)), duration: silenceDuration}
 	}
+	f.left, f.end = int(min(a.elapsed+time.Minute, maxSilence)/f.duration), begin%f.duration
+	return &f
 }
 
 // fill appends the silence that belongs before a packet with the given time and length.
@@ -51,8 +65,8 @@ func (f *silenceFiller) fill(samples []frames.Sample, at, length time.Duration) 
 			samples = append(samples, silence)
 		}
 	}
-	add(f.whole, silenceDuration)
-	if length%silenceDuration != 0 { // otherwise a shorter gap is jitter of the timestamps
+	add(f.whole, f.duration)
+	if f.half.Size > 0 && length%silenceDuration != 0 { // otherwise a shorter gap is jitter of the timestamps
 		add(f.half, silenceDuration/2)
 	}
 	f.end = min(max(f.end, at), at+maxOverlap) + length

@@ -223,7 +223,7 @@ func (s *segment) applySteps(steps []step) {
 		gap := advance - s.length(i-1)
 		steps[n].size = wanted - shift
 		if s.Kind == spool.Audio { // silence fills whole frames
-			steps[n].size += max(0, gap.Round(silenceDuration)) - gap
+			steps[n].size += max(0, gap.Round(s.silence())) - gap
 		} else { // the frames keep their order
 			steps[n].size += max(0, time.Millisecond-advance)
 		}

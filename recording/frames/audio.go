@@ -3,13 +3,15 @@ package frames
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/aac"
 )
 
 // Silence returns a newly allocated frame of 20 ms of silence, in mono for G.711 and
-// G.722. It returns nil if codec is not a supported audio codec.
+// G.722. It returns nil if codec is not an audio codec of WebRTC.
 func Silence(codec string) []byte {
 	const octets = 160 // at 64 kbit/s
 	switch codec {
@@ -40,6 +42,8 @@ func (t *Track) Duration(data []byte) time.Duration {
 	switch t.Codec {
 	case Opus:
 		return opusDuration(data)
+	case AAC:
+		return aac.Format{Rate: int(max(t.Rate, 1))}.FrameDuration()
 	case PCMU, PCMA, G722:
 		return time.Duration(len(data)/max(t.Channels, 1)) * time.Second / 8000 // 64 kbit/s
 	}
@@ -85,6 +89,14 @@ func newAudio(codec string, channels uint16) *audio {
 		t.Config = opusRecord(t.Channels)
 	}
 	return &audio{t}
+}
+
+func newAAC(rate uint32, channels uint16) (format, error) {
+	config := aac.Format{Rate: int(rate), Channels: int(channels)}.Config()
+	if config == nil {
+		return nil, fmt.Errorf("%w: AAC with %d channels at %d Hz", ErrCodec, channels, rate)
+	}
+	return &audio{Track{Kind: "audio", Codec: AAC, Channels: int(channels), Config: config}}, nil
 }
 
 func (*audio) isFrameStart([]byte) bool { return true }

@@ -55,6 +55,8 @@ func newFormat(c webrtc.RTPCodecCapability) (format, error) {
 		return newAudio(PCMU, c.Channels), nil
 	case "audio/pcma":
 		return newAudio(PCMA, c.Channels), nil
+	case "audio/aac": // one raw frame in each packet, which only nodes exchange
+		return newAAC(c.ClockRate, c.Channels)
 	case "audio/g722":
 		return newAudio(G722, c.Channels), nil
 	}

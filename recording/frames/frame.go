@@ -17,6 +17,7 @@ const (
 	PCMU = "PCMU"
 	PCMA = "PCMA"
 	G722 = "G722"
+	AAC  = "AAC" // AAC-LC with 1,024 samples in a frame
 )
 
 // Track describes the codec and format of a track.
@@ -27,7 +28,8 @@ type Track struct {
 	Width, Height int    // of the first frame, in pixels; 0 for audio
 	Channels      int    // 0 for video
 	// Config is the codec's configuration record, which is the body of an MP4 box: avcC
-	// (ISO/IEC 14496-15), hvcC, av1C, vpcC or dOps. VP8, G.711 and G.722 have none.
+	// (ISO/IEC 14496-15), hvcC, av1C, vpcC or dOps. For AAC it is the AudioSpecificConfig.
+	// VP8, G.711 and G.722 have none.
 	Config []byte
 	// Rotation is how far a player must turn the video clockwise: 0, 90, 180 or 270
 	// degrees. Only finished files have it; see Unit.Rotation.

@@ -20,7 +20,6 @@ const opusPreRoll = 80 * time.Millisecond
 // Codecs that only streams use.
 const (
 	l16  = "L16" // uncompressed audio (RFC 3551 section 4.5.11)
-	aac  = "AAC"
 	mp3  = "MP3"
 	g726 = "G726-" // followed by the rate in kbit/s
 )
@@ -37,7 +36,7 @@ var codecIDs = map[string]string{
 	frames.PCMA: "A_MS/ACM",
 	frames.G722: "A_MS/ACM",
 	l16:         "A_PCM/INT/BIG",
-	aac:         "A_AAC",
+	frames.AAC:  "A_AAC",
 	mp3:         "A_MPEG/L3",
 	g726 + "16": "A_MS/ACM",
 	g726 + "24": "A_MS/ACM",
@@ -95,7 +94,7 @@ func appendTrack(b []byte, number int, t frames.Track, duration time.Duration) (
 		b = appendAudio(appendOpus(b, head), t, 48000)
 	case frames.PCMU, frames.PCMA, frames.G722, g726 + "16", g726 + "24", g726 + "32", g726 + "40":
 		b = appendAudio(appendBytes(b, idCodecPrivate, waveFormat(t)), t, waveFormats[t.Codec].rate)
-	case aac:
+	case frames.AAC:
 		b = appendAudio(appendBytes(b, idCodecPrivate, t.Config), t, t.Rate)
 	case l16, mp3:
 		b = appendAudio(b, t, t.Rate)

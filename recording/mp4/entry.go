@@ -14,6 +14,7 @@ type codec struct {
 	config    string // type of the box with the configuration
 	minConfig int    // smallest valid configuration, in bytes
 	brand     string // for ftyp, "" where there is none
+	audio     bool
 }
 
 var codecs = map[string]codec{
@@ -22,7 +23,8 @@ var codecs = map[string]codec{
 	frames.H265: {entry: "hvc1", config: "hvcC", minConfig: 23},
 	frames.AV1:  {entry: "av01", config: "av1C", minConfig: 4, brand: "av01"},
 	frames.VP9:  {entry: "vp09", config: "vpcC", minConfig: 8},
-	frames.Opus: {entry: "Opus", config: "dOps", minConfig: 11},
+	frames.Opus: {entry: "Opus", config: "dOps", minConfig: 11, audio: true},
+	frames.AAC:  {entry: "mp4a", config: "esds", minConfig: 2, audio: true},
 }
 
 // checkCodec returns an error if MP4 cannot hold the track.
@@ -33,6 +35,8 @@ func checkCodec(t *frames.Track, number int) error {
 		return fmt.Errorf("mp4: track %d: %s is not supported in MP4", number, t.Codec)
 	case len(t.Config) < c.minConfig:
 		return fmt.Errorf("mp4: track %d: %s of %d bytes is too short", number, c.config, len(t.Config))
+	case t.Codec == frames.AAC && len(t.Config) > maxAACConfig:
+		return fmt.Errorf("mp4: track %d: an AAC configuration of %d bytes is too long", number, len(t.Config))
 	case t.Width < 0 || t.Width > 0xFFFF || t.Height < 0 || t.Height > 0xFFFF:
 		return fmt.Errorf("mp4: track %d: invalid frame size %dx%d", number, t.Width, t.Height)
 	case t.Channels < 0 || t.Channels > 0xFF:
@@ -106,7 +110,7 @@ func (b *boxWriter) entry(t *frames.Track, statesAspect bool) {
 	c := codecs[t.Codec]
 	b.box(c.entry, func() {
 		b.u32(0, 1) // reserved; data reference 1
-		if t.Codec == frames.Opus {
+		if c.audio {
 			b.audioEntry(t)
 		} else {
 			b.visualEntry(t)
@@ -114,6 +118,8 @@ func (b *boxWriter) entry(t *frames.Track, statesAspect bool) {
 		switch t.Codec {
 		case frames.VP9:
 			b.full(c.config, 1, 0, func() { b.bytes(t.Config) })
+		case frames.AAC:
+			b.full(c.config, 0, 0, func() { b.bytes(streamDescriptor(t.Config)) })
 		case frames.Opus:
 			b.box(c.config, func() { b.bytes(withoutPreSkip(t.Config)) })
 		default:
@@ -144,7 +150,11 @@ func (b *boxWriter) audioEntry(t *frames.Track) {
 	b.u16(uint16(t.Channels))
 	b.u16(16) // bits per sample
 	b.u32(0)
-	b.u32(48000 << 16) // always, for Opus
+	if t.Codec == frames.AAC && t.Rate <= 0xFFFF {
+		b.u32(t.Rate << 16)
+	} else { // always for Opus; the configuration of AAC has the true rate
+		b.u32(48000 << 16)
+	}
 }
 
 // withoutPreSkip returns a copy of a dOps with PreSkip set to 0. Players skip that much

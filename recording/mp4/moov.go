@@ -2,8 +2,6 @@ package mp4
 
 import (
 	"time"
-
-	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 // secondsFrom1904To1970 is the offset between the MP4 epoch and the Unix epoch.
@@ -62,7 +60,7 @@ func (f *file) trak(b *boxWriter, t *track, id uint32, created int64) {
 		b.u32(id, 0)
 		b.wide(v, t.end())
 		b.u32(0, 0, 0)
-		if t.Codec == frames.Opus {
+		if codecs[t.Codec].audio {
 			b.u16(1 << 8) // volume
 		} else {
 			b.u16(0)
@@ -107,7 +105,7 @@ func (f *file) mdia(b *boxWriter, t *track, created int64) {
 		b.u16(0)
 	})
 	handler, name := "vide", "Video"
-	if t.Codec == frames.Opus {
+	if codecs[t.Codec].audio {
 		handler, name = "soun", "Sound"
 	}
 	b.full("hdlr", 0, 0, func() {
@@ -117,7 +115,7 @@ func (f *file) mdia(b *boxWriter, t *track, created int64) {
 		b.text(name + "\x00")
 	})
 	b.box("minf", func() {
-		if t.Codec == frames.Opus {
+		if codecs[t.Codec].audio {
 			b.full("smhd", 0, 0, func() { b.u32(0) })
 		} else {
 			b.full("vmhd", 0, 1, func() { b.u32(0, 0) })

@@ -43,7 +43,7 @@ func readEntries(trak fields, number int) (entries []*frames.Track, err error) {
 func readEntry(codec string, entry fields) frames.Track {
 	entry.take(16)
 	t := frames.Track{Kind: "video", Codec: codec}
-	if codec == frames.Opus {
+	if codecs[codec].audio {
 		t.Kind, t.Channels = "audio", int(entry.u16())
 		entry.take(10)
 	} else {
@@ -52,8 +52,11 @@ func readEntry(codec string, entry fields) frames.Track {
 		entry.take(50)
 	}
 	config := find(entry, codecs[codec].config)
-	if codec == frames.VP9 {
+	switch codec {
+	case frames.VP9:
 		config.version()
+	case frames.AAC:
+		config = readStreamDescriptor(config)
 	}
 	t.Config = slices.Clone(config)
 	return t

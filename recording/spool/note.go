@@ -163,6 +163,8 @@ func FormatOf(t *frames.Track) Format {
 		f.Profile = t.Config[1] & 0x1f
 	case frames.AV1:
 		f.Profile = t.Config[1] >> 5
+	case frames.AAC: // the rate and the channels
+		f.Profile = t.Config[0]<<5 | t.Config[1]>>3
 	case frames.VP9:
 		f.Profile = t.Config[0]
 	}
