@@ -2998,6 +2998,15 @@ components:
       properties:
         kind: { type: string, enum: [audio, video] }
         codec: { type: string }
+        original:
+          type: object
+          description: The encoder's audio, if outputs can take it unchanged. The track's figures are then its own. Without ffmpeg, the track's `codec` is `AAC`.
+          required: [codec, sample_rate, channels, converting]
+          properties:
+            codec: { type: string }
+            sample_rate: { type: integer, description: In Hz. }
+            channels: { type: integer }
+            converting: { type: boolean, description: Whether Opus is being made. }
         layers:
           type: array
           description: The publisher's layers, best first, then the derived ones.

@@ -125,6 +125,7 @@ type Config struct {
 	RecordKeepSize Size          `name:"record-keep-size" group:"Recording" default:"0" placeholder:"SIZE" help:"Maximum total size of this node's finished recordings; the oldest are deleted first. 0: no limit."`
 	RecordRotate   time.Duration `name:"record-rotate" group:"Recording" default:"6h" placeholder:"DURATION" help:"Duration after which a recording is finished and a new one continues without a gap. At most 24h."`
 	RecordFFmpeg   string        `name:"record-ffmpeg" group:"Recording" off:"off" placeholder:"FILE" help:"Path of the ffmpeg that composes recordings and creates their thumbnails. off: neither. Empty: --ffmpeg."`
+	RecordAudio    string        `name:"record-audio" group:"Recording" default:"opus" placeholder:"opus|original" help:"original: recordings hold an encoder's AAC unchanged, as they always do without ffmpeg. opus: it is converted."`
 	RecordRejoin   time.Duration `name:"record-rejoin" group:"Recording" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left. A publisher that returns in time continues the same recording."`
 
 	FFmpeg               string   `name:"ffmpeg" group:"Broadcast" off:"off" placeholder:"FILE" help:"Path of the ffmpeg for transcoding, AAC in and out, mixes and thumbnails. off: none. Empty: ffmpeg from PATH, if present."`
@@ -147,6 +148,7 @@ type Config struct {
 	SRTPassphraseFile  string        `name:"srt-passphrase-file" group:"Protocols" failclosed:"" placeholder:"FILE" help:"File with a passphrase of 10 to 79 bytes, with which encoders must encrypt SRT."`
 	SRTDefaultStreamID string        `name:"srt-default-stream-id" group:"Protocols" placeholder:"ID" help:"Stream ID for SRT encoders that send none, such as publish:ROOM:KEY. Every such caller gets its key, so also set a passphrase."`
 	RTSP               string        `name:"rtsp" group:"Protocols" placeholder:"[HOST]:PORT" help:"Listen address for players that read rooms by RTSP over TCP, such as :8554 (docs/rtsp.md). Without a host: that of --http. Off or empty: disabled."`
+	IngestAudio        string        `name:"ingest-audio" group:"Protocols" default:"original" placeholder:"original|opus" help:"original: an encoder's AAC reaches HLS and destinations unchanged, and Opus is made only while it is needed. opus: it is always converted."`
 	IngestAudioBitrate string        `name:"ingest-audio-bitrate" group:"Protocols" default:"128k" placeholder:"RATE" help:"Bit rate of the Opus that ffmpeg makes from AAC and MP3, from 32k to 320k."`
 	RepairBFrames      bool          `name:"repair-b-frames" group:"Protocols" default:"true" help:"Encode video with B-frames from RTMP, SRT and sources again while it is watched, also in rooms without transcoding."`
 	DialAllow          []string      `name:"dial-allow" group:"Protocols" placeholder:"CIDR[:PORT],..." help:"Private and loopback addresses that sources and destinations may reach. A node without authentication reaches no others."`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/base/text"
@@ -21,6 +22,7 @@ const autoRTMP = "auto"
 func checkIngest(c *Config) error {
 	_, err := c.audioBitrate()
 	errs := []error{err, settingError("srt", c.checkListener(c.SRT)), settingError("rtsp", c.checkListener(c.RTSP))}
+	errs = append(errs, checkAudioChoice("ingest-audio", c.IngestAudio), checkAudioChoice("record-audio", c.RecordAudio))
 	if c.RTMP != autoRTMP {
 		errs = append(errs, settingError("rtmp", c.checkListener(c.RTMP)))
 	}
@@ -38,6 +40,19 @@ func checkIngest(c *Config) error {
 		errs = append(errs, errors.New("rtsp: needs another port than --http, such as :8554"))
 	}
 	return errors.Join(errs...)
+}
+
+func checkAudioChoice(setting, value string) error {
+	if value != "" && value != "original" && value != "opus" {
+		return fmt.Errorf("%s: got %q, want original or opus", setting, value)
+	}
+	return nil
+}
+
+// recordsOriginalAudio applies --record-audio. Without ffmpeg there is no Opus to record.
+func (c *Config) recordsOriginalAudio() bool {
+	_, err := ffmpeg.New(c.FFmpeg, nil).Path()
+	return c.RecordAudio == "original" || err != nil
 }
 
 // checkListener applies the rule of checkExposure to an optional address whose default host is that of --http.

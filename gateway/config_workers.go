@@ -52,7 +52,7 @@ func (c *Config) examineFFmpeg(ctx context.Context) []doctor.Result {
 	} else if _, err := tool.Path(); err != nil && c.missesFFmpeg() {
 		return []doctor.Result{{Verdict: doctor.Warning, Seen: ffmpeg.Consequences, Remedy: ffmpeg.Remedy}}
 	} else if err != nil {
-		return []doctor.Result{{Verdict: doctor.OK, Seen: "not in use, so this node has no transcoding, AAC, mixes or thumbnails, and cannot convert audio from RTMP and SRT"}}
+		return []doctor.Result{{Verdict: doctor.OK, Seen: "not in use, so this node has no transcoding, AAC encoder, mixes or thumbnails, and cannot convert audio from RTMP and SRT"}}
 	}
 	info, err := tool.Probe(ctx)
 	if err != nil {

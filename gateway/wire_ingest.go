@@ -31,7 +31,7 @@ func openIngest(g *Gateway) (feature, error) {
 		AwaitRecorders: g.record.AwaitRecorders,
 
 		Stages: g.stages(), RPC: g.rpc, Rooms: g.sfu, Sessions: g.media.Sessions, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
-		Memory: g.memory, AudioBitrate: bitrate, RepairBFrames: g.cfg.RepairBFrames, Log: g.log,
+		Memory: g.memory, AudioBitrate: bitrate, OriginalAudio: g.cfg.IngestAudio != "opus", RepairBFrames: g.cfg.RepairBFrames, Log: g.log,
 	})
 	g.drainer.SetEncoders(g.ingest)
 	return feature{close: g.ingest.Close, collect: g.ingest.Collect}, nil

@@ -20,6 +20,8 @@ type Config struct {
 	Log    *slog.Logger
 	// MaxPixels is the largest video that gets a thumbnail, as width times height. Zero means 4096 by 2160.
 	MaxPixels int
+	// OriginalAudio reports whether a new recording takes an encoder's AAC in place of Opus. It may be nil.
+	OriginalAudio func() bool
 	// Composer renders composites. If it is nil, they are refused.
 	Composer Composer
 	// Memory is set by the node. Its type is internal, so other programs leave it nil.

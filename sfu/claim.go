@@ -68,6 +68,7 @@ type Claim struct {
 	silenceAllowed  atomic.Int64             // until then, in nanoseconds since Rooms.epoch; see Rooms.SetStandby
 	connected       atomic.Int64             // Unix nanoseconds of the first call to Start; 0 before it
 	running         atomic.Pointer[[]*Track] // tracks being read; replaced under the room's lock
+	original        atomic.Pointer[Track]    // may be nil; replaced under the room's lock
 	lossMonitor     lossMonitor
 	keyframeArrived atomic.Bool // an awaited keyframe has arrived
 	spoke           atomic.Bool // see Track.observeVoice
@@ -324,7 +325,11 @@ func (c *Claim) addTrack(cfg TrackConfig, src Source, source *Track) (_ *Track, 
 	running = append(slices.Clip(running), t)
 	c.running.Store(&running)
 	t.account.OnShrink(t.shrink)
-	c.addLayer(t)
+	if cfg.Original {
+		c.original.Store(t)
+	} else {
+		c.addLayer(t)
+	}
 	r.refresh(time.Now())
 	c.log.Info("track added", "kind", cfg.Kind, "codec", t.codecName(), "rid", cfg.RID, "ssrc", cfg.SSRC)
 	return t, nil
@@ -337,7 +342,7 @@ func (c *Claim) removeTrack(t *Track) {
 	defer r.unlockAndNotifyAsync()
 	running := slices.DeleteFunc(slices.Clone(*c.running.Load()), func(o *Track) bool { return o == t })
 	c.running.Store(&running)
-	if c.removeLayer(t) {
+	if c.removeLayer(t) || c.original.CompareAndSwap(t, nil) {
 		r.refresh(time.Now())
 	}
 	c.timing.drop(t.time)

@@ -41,6 +41,8 @@ type TrackInfo struct {
 	Codec  string      // "H264", "opus", ...
 	Stats  TrackStats  // summed over the publisher's layers
 	Layers []LayerInfo // the publisher's, best first, then the derived ones
+	// Original is nil unless the audio has one. Stats and Layers then measure that.
+	Original *OriginalInfo
 }
 
 // TrackStats holds the receive counters of one track.
@@ -153,14 +155,21 @@ func (r *room) publicationInfo(p *publication, now time.Time) PublicationInfo {
 	if c.relayed != nil {
 		info.Path = c.relayed.Path
 	}
-	for _, layers := range c.layers {
+	for k, layers := range c.layers {
+		var original *OriginalInfo
+		if kind(k) == audio {
+			original = c.originalInfo(now)
+		}
+		if len(layers) == 0 && original != nil {
+			layers = []*Track{c.original.Load()}
+		}
 		if len(layers) == 0 {
 			continue
 		}
-		track := TrackInfo{Kind: layers[0].cfg.Kind, Codec: layers[0].codecName()}
+		track := TrackInfo{Kind: layers[0].cfg.Kind, Codec: layers[0].codecName(), Original: original}
 		for _, t := range layers {
 			if !t.cfg.Derived {
-				track.Stats.add(t.recv.stats(now))
+				track.Stats.add(t.measured().recv.stats(now))
 			}
 			track.Layers = append(track.Layers, t.layerInfo(now))
 		}

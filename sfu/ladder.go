@@ -89,6 +89,9 @@ func (t *Track) rates(now time.Time) (bitrate uint64, fps float64) {
 	if remote := t.remoteInfo.Load(); remote != nil {
 		return remote.Bitrate, remote.FPS
 	}
+	if t.idleTime(now) >= layerTimeout { // it may be converted on demand
+		return t.measured().recv.rates(now)
+	}
 	return t.recv.rates(now)
 }
 

@@ -273,7 +273,7 @@ func (t *Track) active(now time.Time) bool {
 	if source := t.derived.source; source != nil {
 		return !t.derived.stalled.Load() && source.active(now)
 	}
-	return t.idleTime(now) < layerTimeout
+	return t.measured().idleTime(now) < layerTimeout
 }
 
 // layerInfo returns a snapshot of the layer. The room's lock must be held.
@@ -282,7 +282,7 @@ func (t *Track) layerInfo(now time.Time) LayerInfo {
 		return *remote
 	}
 	s := t.frameSize()
-	rate, fps := t.recv.rates(now)
+	rate, fps := t.measured().recv.rates(now)
 	active := !t.silent && t.active(now)
 	return LayerInfo{
 		RID: t.cfg.RID, Width: s.Width, Height: s.Height, FPS: fps, Bitrate: rate, Active: active,

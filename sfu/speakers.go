@@ -158,7 +158,7 @@ func (r *room) voices(now time.Time) (voices []voice, publishers int) {
 		}
 		publishers++
 		if !t.muted.Load() {
-			v := &t.voice
+			v := &t.measured().voice
 			voices = append(voices, voice{name, t, v.isSpeaking(at), v.isUnmeasured(), v.scoreAt(at), v.lastSpeech.Load()})
 		}
 	}

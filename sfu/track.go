@@ -63,6 +63,8 @@ type TrackConfig struct {
 	// Derived marks a layer that a transcoder made; see Track.Derive. Set it in AddTrack
 	// for such a layer that another node relays.
 	Derived bool
+	// Original marks audio that viewers do not get; see Offer.Original. It replaces an earlier such track.
+	Original bool
 }
 
 // Track is one incoming RTP stream of a claim; it implements egress.Source.
@@ -101,12 +103,13 @@ type Track struct {
 	backlogsRefused atomic.Bool // a target may have backlogRefused; changed under the track's lock
 
 	// Guarded by the room's lock.
-	expected     expectation
-	silent       bool   // the layer is inactive
-	checkedSize  uint64 // size at the last checkLayers
-	rate         uint64 // bitrate at the last checkLayers
-	notifiedRate uint64 // bitrate last reported to viewers
-	added        time.Time
+	expected      expectation
+	silent        bool   // the layer is inactive
+	checkedSize   uint64 // size at the last checkLayers
+	rate          uint64 // bitrate at the last checkLayers
+	notifiedRate  uint64 // bitrate last reported to viewers
+	added         time.Time
+	demandedSince time.Time // see DemandSince
 
 	// Used only by the read goroutine.
 	sequence        seqUnwrapper

@@ -13,18 +13,18 @@ import (
 // announcer tracks the state of the room as announced to the other node. Only the
 // announce goroutine uses it.
 type announcer struct {
-	have            map[string]uint64 // last packet that the other node has, by session and track key
-	publications    map[string]*announcedPublication
-	lastID          uint32
-	lastTrack       uint16
-	tracks          map[uint16]*output
-	clocksSent      time.Time // when the clocks were last sent
-	watching        map[string]int
-	viewersSent     time.Time // when watching was last sent
-	synced          bool      // sync has run at least once
-	program         string
-	reattachSent    time.Time
-	eager, onDemand bool // see hello
+	have                      map[string]uint64 // last packet that the other node has, by session and track key
+	publications              map[string]*announcedPublication
+	lastID                    uint32
+	lastTrack                 uint16
+	tracks                    map[uint16]*output
+	clocksSent                time.Time // when the clocks were last sent
+	watching                  map[string]int
+	viewersSent               time.Time // when watching was last sent
+	synced                    bool      // sync has run at least once
+	program                   string
+	reattachSent              time.Time
+	eager, onDemand, original bool // see hello
 }
 
 type announcedPublication struct {
@@ -33,7 +33,7 @@ type announcedPublication struct {
 }
 
 func (t *announcer) init(h *hello) {
-	t.eager, t.onDemand = h.Eager, h.OnDemand
+	t.eager, t.onDemand, t.original = h.Eager, h.OnDemand, h.Original
 	t.have = make(map[string]uint64, len(h.Have))
 	for _, p := range h.Have {
 		t.have[p.Session+" "+p.Track] = p.Seq
@@ -142,13 +142,18 @@ func (l *link) offer(key string, o *sfu.Offer, now time.Time) {
 		AudioCodec: o.AudioCodec, VideoCodec: o.VideoCodec, Payer: o.Payer[:min(len(o.Payer), maxText)],
 		Path: append(slices.Clone(o.Path), l.relay.cfg.Node),
 	}
+	tracks := o.Tracks
+	if t.original && o.Original != nil { // first, so that outputs there do not begin with the converted audio
+		tracks = append([]*sfu.Track{o.Original}, tracks...)
+	}
 	var feeds []*output
 	best := true // the next video layer is the first that viewers can play
-	for _, tr := range o.Tracks[:min(len(o.Tracks), maxTracks)] {
+	for _, tr := range tracks[:min(len(tracks), maxTracks)] {
 		out := p.outputs[tr]
 		described := tr.Offer()
 		video := described.Kind == "video"
 		d := describe(described)
+		d.Original = tr == o.Original
 		if d.Derived && !l.derived {
 			continue
 		}
@@ -175,12 +180,12 @@ func (l *link) offer(key string, o *sfu.Offer, now time.Time) {
 	for _, out := range feeds {
 		l.feed(out, t.have[o.Session+" "+p.trackKey(out.id)])
 	}
-	l.retire(p, o.Tracks)
+	l.retire(p, tracks)
 }
 
 // sendsUnrequested reports whether a new track starts before the other node asks for it.
 func (t *announcer) sendsUnrequested(session string, d *track, best bool) bool {
-	if t.onDemand && !t.synced && !t.eager {
+	if (t.onDemand && !t.synced || d.Original) && !t.eager {
 		return t.have[session+" "+d.key()] > 0
 	}
 	return t.eager || d.Kind != "video" || d.RID == "" || best

@@ -30,6 +30,8 @@ func (p *Pull) isOptional(o *publication, t *track) bool {
 		return true
 	case p.continuous:
 		return false
+	case t.Original:
+		return true
 	}
 	return p.relay.cfg.Region != "" || video && slices.ContainsFunc(o.Tracks, func(t track) bool { return t.Derived })
 }
@@ -83,7 +85,7 @@ func (p *Pull) request(publication, kind string, now time.Time) *localTrack {
 	if m == nil {
 		return nil
 	}
-	i := slices.IndexFunc(m.offered, func(t track) bool { return t.Kind == kind && !t.BFrames })
+	i := slices.IndexFunc(m.offered, func(t track) bool { return t.Kind == kind && !t.BFrames && !t.Original })
 	if i < 0 {
 		return nil
 	}

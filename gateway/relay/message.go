@@ -54,6 +54,8 @@ type hello struct {
 	// Derived means that the node understands derived layers. An older one would send
 	// them to viewers that lack their codec.
 	Derived bool `json:"derived,omitempty"`
+	// Original means the same for an encoder's original audio.
+	Original bool `json:"original,omitempty"`
 
 	Region string `json:"region,omitempty"`
 	// Redirected means that the node's source is not the one that it connects to.
@@ -138,7 +140,8 @@ type track struct {
 	FPS      float64 `json:"fps,omitempty"`
 	Bitrate  uint64  `json:"bitrate,omitempty"`
 	Active   bool    `json:"active,omitempty"`
-	Derived  bool    `json:"derived,omitempty"` // made by a transcoder
+	Derived  bool    `json:"derived,omitempty"`  // made by a transcoder
+	Original bool    `json:"original,omitempty"` // see sfu.Offer
 	BFrames  bool    `json:"b_frames,omitempty"`
 	On       bool    `json:"on,omitempty"` // sent without being requested
 }

@@ -191,7 +191,7 @@ func (p *Pull) updateTracks(m *mirror, o *publication) {
 		local.optional = p.isOptional(o, t)
 		local.track.DescribeBFrames(t.BFrames)
 		local.track.AnnounceRate(t.Bitrate, t.FPS)
-		local.described = local.described || local.optional && t.Kind == "video"
+		local.described = local.described || local.optional && (t.Kind == "video" || t.Original)
 		if local.described {
 			local.track.Describe(t.layer())
 		}
@@ -202,7 +202,7 @@ func (p *Pull) updateTracks(m *mirror, o *publication) {
 func (p *Pull) addTrack(m *mirror, o *publication, t *track) *localTrack {
 	f := newFeed(p.notify)
 	added, err := m.claim.AddTrack(sfu.TrackConfig{
-		Kind: t.Kind, Codec: t.codec(), SSRC: t.SSRC, RID: t.RID, Derived: t.Derived, Extensions: extensions,
+		Kind: t.Kind, Codec: t.codec(), SSRC: t.SSRC, RID: t.RID, Derived: t.Derived, Original: t.Original, Extensions: extensions,
 	}, f)
 	if err != nil {
 		p.log.Warn("relayed track refused", "publication", o.Name, "error", err)

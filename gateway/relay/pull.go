@@ -465,7 +465,7 @@ func (p *Pull) connect() {
 func (p *Pull) hello() *hello {
 	cfg := &p.relay.cfg
 	return &hello{
-		Version: version, Node: cfg.Node, Room: p.room, Eager: p.eager, Have: p.positions(), OnDemand: cfg.Region != "", Derived: true,
+		Version: version, Node: cfg.Node, Room: p.room, Eager: p.eager, Have: p.positions(), OnDemand: cfg.Region != "", Derived: true, Original: true,
 		Region: cfg.Region, Draining: p.relay.draining.Load(), Unreachable: p.unreachable,
 	}
 }

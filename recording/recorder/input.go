@@ -75,15 +75,11 @@ func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, 
 	if err != nil {
 		return nil, err
 	}
-	var after uint64
-	if !since.IsZero() {
-		after = track.Before(since)
-	}
 	if offer.Kind == spool.Audio && o.Muted.Audio || offer.Kind == spool.Video && o.Muted.Video {
 		in.addHole(spool.Hole{Reason: spool.Muted}, now)
 	}
 	in.feed.account, in.incomplete = r.disk.account.Part(memory.Queues), r.disk.account.Part(memory.Queues)
-	detach := track.Feed(&in.feed, after)
+	detach := in.attach(since)
 	in.stop = func() {
 		detach()
 		in.feed.account.Close()
@@ -91,6 +87,23 @@ func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, 
 	}
 	in.pull(now)
 	return in, nil
+}
+
+// attach feeds the packets since a time, or from the last keyframe if it is zero.
+func (in *input) attach(since time.Time) (detach func()) {
+	track := in.track
+	if since.IsZero() {
+		return track.Feed(&in.feed, 0)
+	}
+	track.DemandSince(since)
+	after := track.Before(since)
+	detach = track.Feed(&in.feed, after)
+	if again := track.Before(since); after == 0 && again != 0 { // the first packet may have come in between
+		detach()
+		in.feed.take(nil)
+		return track.Feed(&in.feed, again)
+	}
+	return detach
 }
 
 // pull assembles frames from the queued packets, and requests a keyframe if one is

@@ -17,6 +17,7 @@ type publisher struct {
 	writer       *spool.Writer
 	audio, video *input
 	next         *input // replaces video once it has a frame
+	hadOriginal  bool   // audio reads the original
 	written      bool   // a frame was passed to the disk
 	missed       bool   // a frame that should have been recorded was lost
 }
@@ -44,6 +45,10 @@ func (p *publisher) follow(o *sfu.Offer, now time.Time) {
 		if p.video != nil && !p.video.firstArrival.IsZero() && p.video.firstArrival.Before(since) {
 			since = p.video.firstArrival
 		}
+		if p.hadOriginal && o.Original == nil { // the buffer of the other track repeats it
+			since = now
+		}
+		p.hadOriginal = audio != nil && audio == o.Original
 		p.audio = p.open(audio, o, since, now)
 	}
 }
@@ -60,6 +65,9 @@ func (p *publisher) selectTracks(o *sfu.Offer) (audio, video *sfu.Track) {
 		case video == nil, offer.Layer.Active, p.video != nil && p.video.track == track:
 			video, active = track, offer.Layer.Active
 		}
+	}
+	if p.r.cfg.OriginalAudio && o.Original != nil {
+		audio = o.Original
 	}
 	return audio, video
 }

@@ -47,6 +47,8 @@ type Config struct {
 	Rejoin      time.Duration // how long to keep running without a publisher
 	// KeyframeInterval, if positive, is the time without a keyframe after which one is requested.
 	KeyframeInterval time.Duration
+	// OriginalAudio records sfu.Offer.Original where there is one.
+	OriginalAudio bool
 
 	Dir  string // existing directory for the spool files
 	Node string // see spool.Head

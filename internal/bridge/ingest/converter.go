@@ -30,6 +30,8 @@ const (
 	maxAudioFrame  = 16 << 10 // bytes
 	// converterDelay is more audio than ffmpeg holds back until it gets the next frame.
 	converterDelay = 200 * time.Millisecond
+	// maxBacklog is how much audio skipsBacklog leaves.
+	maxBacklog = 100 * time.Millisecond
 	// How long ffmpeg may produce nothing, at first and later.
 	converterStartup, converterStall = 20 * time.Second, 5 * time.Second
 	minBackoff, maxBackoff           = time.Second, 30 * time.Second
@@ -45,6 +47,8 @@ type converter struct {
 	in      chan bridge.Frame
 	account *memory.Account // for the frames in the queue, and the process
 	failing atomic.Bool
+	// skipsBacklog drops the audio that arrives while the first process starts. A browser would keep that delay.
+	skipsBacklog bool
 
 	// The times of the last frame that was queued, and of the last packet. Both are 0 before the first frame.
 	queued, emitted atomic.Int64
@@ -105,13 +109,19 @@ func (c *converter) convert(ctx context.Context, first bridge.Frame) error {
 	timeouts := ffmpeg.Timeouts{Startup: converterStartup, Stall: converterStall, Continuous: true}
 	write := func(ctx context.Context, child *ffmpeg.Conversion) error { return c.feed(ctx, child, first) }
 	return c.tool.Convert(ctx, cmd, timeouts, write, func(_ context.Context, child *ffmpeg.Conversion) error {
-		for pts := first.PTS - opusDelay; ; pts += opusDuration {
+		from := first.PTS - opusDelay
+		for pts := from; ; pts += opusDuration {
 			if _, err := io.ReadFull(child.Out[0], packet); err != nil {
 				return fmt.Errorf("read from ffmpeg: %w", err)
 			}
 			child.Responded()
 			c.failing.Store(false)
-			c.emit(pts, packet)
+			if c.skipsBacklog {
+				from, c.skipsBacklog = time.Duration(c.queued.Load())-maxBacklog, false
+			}
+			if pts >= from {
+				c.emit(pts, packet)
+			}
 			c.emitted.Store(int64(pts))
 		}
 	})

@@ -15,14 +15,14 @@ func TestOneConverterForEachPublication(t *testing.T) {
 	first, successor, other := open("main"), open("main"), open("screen")
 	defer successor.close()
 	defer other.close()
-	if first.startConverter(t.Context()) == nil || other.startConverter(t.Context()) == nil {
+	if first.startConverter(t.Context(), false) == nil || other.startConverter(t.Context(), false) == nil {
 		t.Error("got no converter for a publication's first session")
 	}
-	if successor.startConverter(t.Context()) != nil {
+	if successor.startConverter(t.Context(), false) != nil {
 		t.Error("got a second converter for one publication")
 	}
 	first.close()
-	if successor.startConverter(t.Context()) == nil {
+	if successor.startConverter(t.Context(), false) == nil {
 		t.Error("got no converter after the previous session ended")
 	}
 }

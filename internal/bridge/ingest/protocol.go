@@ -19,6 +19,9 @@ type hello struct {
 	Resumed         bool       // see admit.Client
 	Query           url.Values // likewise
 	Handover, Video bool       // see cue
+	// Original says that every node could take the encoder's own audio when it connected. An upgrade
+	// therefore changes no stream, and splits no recording.
+	Original bool
 }
 
 func (h hello) cue() cue { return cue{handover: h.Handover, video: h.Video} }

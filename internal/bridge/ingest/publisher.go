@@ -194,7 +194,7 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 // first catches up, because a stream that came as a burst would lose the rest of its audio.
 func (p *publisher) finish(cause session.Cause) {
 	defer p.session.Close(cause)
-	c := p.media.converter.Load()
+	c := p.media.conversion.current.Load()
 	if c == nil || cause != session.CausePeerClosed {
 		return
 	}

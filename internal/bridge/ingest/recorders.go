@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,7 +14,7 @@ const recorderWait = 2 * time.Second
 // awaitRecorders holds the stream after the first frame of a track, until the room's recordings
 // receive that track. A stream may begin with a burst that is larger than the track's buffer.
 func (p *publisher) awaitRecorders(ctx context.Context, f bridge.Frame) {
-	t := p.media.audio
+	t := cmp.Or(p.media.original, p.media.audio)
 	if f.Format.Video {
 		t = p.media.video
 	}

@@ -10,8 +10,10 @@ import (
 	"errors"
 	"log/slog"
 	"net/url"
+	"slices"
 	"sync"
 
+	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -36,7 +38,8 @@ type Config struct {
 	// AwaitRecorders is record.Service.AwaitRecorders.
 	AwaitRecorders func(ctx context.Context, room string, started bool)
 
-	AudioBitrate  int // of converted audio, in bit/s
+	AudioBitrate  int  // of converted audio, in bit/s
+	OriginalAudio bool // AAC is kept, and converted only on demand
 	RepairBFrames bool
 	Log           *slog.Logger
 }
@@ -59,6 +62,12 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, streams: map[*stream]struct{}{}, received: map[string]chan<- url.Values{}}
 	cfg.RPC.HandleStream("POST "+forwardPath, s.receive)
 	return s
+}
+
+// nodesTakeOriginals reports whether every member can relay and record an encoder's own audio.
+func (s *Service) nodesTakeOriginals() bool {
+	const firstVersion = 4
+	return !slices.ContainsFunc(s.cfg.Stages.Node.Registry.Members(), func(m cluster.Member) bool { return m.Version < firstVersion })
 }
 
 // locked calls change with s.mu held.

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
+	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
@@ -15,18 +17,19 @@ import (
 
 // track feeds one track of a claim.
 type track struct {
-	codec   string
-	rate    int64
-	packets *frameio.Source
-	track   *sfu.Track
-	next    int64 // the timestamp that continues the audio
-	awaited bool  // see awaitRecorders
+	codec    string
+	rate     int64
+	channels int
+	packets  *frameio.Source
+	track    *sfu.Track
+	next     int64 // the timestamp that continues the audio
+	strays   int   // frames in a row that were after next or, if negative, before it
+	awaited  bool  // see awaitRecorders
 }
 
-// addTrack adds a track of a codec that frameio.Capability knows. requestKeyframe may be nil.
-func addTrack(claim *sfu.Claim, account *memory.Account, codec string, requestKeyframe func()) (_ *track, err error) {
-	capability, _ := frameio.Capability(codec)
-	t := &track{codec: codec, rate: int64(capability.ClockRate), packets: frameio.NewSource(capability, account, requestKeyframe)}
+// addTrack adds a track that a frameio.Source can feed. requestKeyframe may be nil.
+func addTrack(claim *sfu.Claim, account *memory.Account, codec string, capability webrtc.RTPCodecCapability, requestKeyframe func()) (_ *track, err error) {
+	t := &track{codec: codec, rate: int64(capability.ClockRate), channels: int(capability.Channels), packets: frameio.NewSource(capability, account, requestKeyframe)}
 	cfg := t.packets.TrackConfig()
 	if requestKeyframe == nil { // so that viewers start from the cache, without waiting for a response
 		cfg.Codec.RTCPFeedback = nil
@@ -45,23 +48,43 @@ func (t *track) write(pts time.Duration, data []byte) error {
 	return t.packets.WriteFrame(uint32(rtptime.NearestTicks(pts, t.rate)), data)
 }
 
-// writeAudio sends Opus as it is, and G.711 and G.722 in packets of at most 20 ms. It evens out rounded or
-// jittery times, which receivers would take for gaps.
+// writeAudio sends Opus and AAC as they are, and G.711 and G.722 in packets of at most 20 ms.
 func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
-	const tolerance = 15 * time.Millisecond
-	if at := rtptime.NearestTicks(pts, t.rate); max(at-t.next, t.next-at) > rtptime.NearestTicks(tolerance, t.rate) {
-		t.next = at
-	}
-	if t.codec == frames.Opus {
+	t.follow(pts)
+	switch t.codec {
+	case frames.Opus:
 		err = t.packets.WriteFrame(uint32(t.next), data)
 		t.next += opus.PacketDuration2(data)
-		return err
-	}
-	for samples := range slices.Chunk(data, 160) {
-		err = t.packets.WriteFrame(uint32(t.next), samples)
-		t.next += int64(len(samples))
+	case frames.AAC:
+		err = t.packets.WriteFrame(uint32(t.next), data)
+		t.next += aac.FrameLength
+	default:
+		for samples := range slices.Chunk(data, 160) {
+			err = t.packets.WriteFrame(uint32(t.next), samples)
+			t.next += int64(len(samples))
+		}
 	}
 	return err
+}
+
+// follow sets the timestamp of the next audio. It evens out rounded or jittery times, which
+// receivers would take for gaps. Outputs can only drop or add whole frames of AAC, so there a
+// small deviation has to last.
+func (t *track) follow(pts time.Duration) {
+	const tolerance, maxJitter, maxStrays = 15 * time.Millisecond, 80 * time.Millisecond, 8
+	deviation := pts - rtptime.Duration(t.next, t.rate)
+	switch {
+	case deviation > tolerance:
+		t.strays = max(t.strays, 0) + 1
+	case deviation < -tolerance:
+		t.strays = min(t.strays, 0) - 1
+	default:
+		t.strays = 0
+		return
+	}
+	if t.codec != frames.AAC || deviation.Abs() > maxJitter || max(t.strays, -t.strays) > maxStrays {
+		t.next, t.strays = rtptime.NearestTicks(pts, t.rate), 0
+	}
 }
 
 // report ties the track to the stream's clock, which shows at now. t may be nil.

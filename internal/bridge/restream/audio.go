@@ -3,6 +3,8 @@ package restream
 import (
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -23,45 +25,43 @@ const (
 // without an input, because platforms refuse video that has no audio.
 type aacTrack struct {
 	format  *bridge.Format
+	silence []byte
 	pacer   *playout.AudioPacer
 	encoder *playout.AACEncoder
 	send    func(bridge.Frame)
 
 	start    time.Duration
 	samples  int64         // sent since start
-	encoding bool          // a packet has come; until then the encoder needs no process
 	replaced time.Duration // silence since the encoder's last frame
 }
 
-func newAACTrack(encoder *playout.AACEncoder, send func(bridge.Frame), start, now time.Duration) *aacTrack {
-	config := []byte{0x11, 0x90} // AAC-LC, 48 kHz, stereo
+// newAACTrack returns a track in the format of its encoder.
+func newAACTrack(track *frames.Track, encoder *playout.AACEncoder, send func(bridge.Frame), start, now time.Duration) *aacTrack {
 	a := &aacTrack{
-		format:  &bridge.Format{Codec: bridge.AAC, Rate: playout.AudioRate, Channels: 2, Config: config},
-		encoder: encoder, send: send, start: start,
+		format:  &bridge.Format{Codec: bridge.AAC, Rate: int(track.Rate), Channels: track.Channels, Config: track.Config},
+		silence: playout.Silence(track).Data, encoder: encoder, send: send, start: start,
 	}
-	a.pacer = playout.NewAudioPacer(now, a.encode, func(time.Duration) {})
+	a.pacer = playout.NewAudioPacer(now, track, a.encode, func(time.Duration) {})
 	return a
 }
 
 // push adds a packet of the input.
 func (a *aacTrack) push(f frame, now time.Duration) {
-	a.encoding = true
 	a.pacer.Push(f.track, f.data, f.at, f.arrived, now)
 }
 
 // encode takes the pacer's output.
 func (a *aacTrack) encode(track *frames.Track, f playout.AudioFrame) {
-	if !a.encoding {
-		a.fill(f.At)
+	if !a.encoder.Write(track, f) {
+		a.place(f)
 		return
 	}
-	a.encoder.Write(track, f)
 	before := a.end()
 	a.fill(f.At - encoderGrace)
 	a.replaced += a.end() - before
 }
 
-// place takes the encoder's output.
+// place takes a frame in the track's format.
 func (a *aacTrack) place(f playout.AudioFrame) {
 	a.fill(f.At)
 	if f.At >= a.end()-aacTolerance {
@@ -72,15 +72,17 @@ func (a *aacTrack) place(f playout.AudioFrame) {
 
 func (a *aacTrack) isFailing() bool { return a.replaced >= failingAfter }
 
-func (a *aacTrack) end() time.Duration { return a.start + playout.AudioTime(a.samples) }
+func (a *aacTrack) end() time.Duration {
+	return a.start + rtptime.Duration(a.samples, int64(a.format.Rate))
+}
 
 func (a *aacTrack) fill(until time.Duration) {
 	for a.end() < until-aacTolerance {
-		a.emit(playout.SilentAAC().Data)
+		a.emit(a.silence)
 	}
 }
 
 func (a *aacTrack) emit(data []byte) {
 	a.send(bridge.Frame{Format: a.format, PTS: a.end(), DTS: a.end(), Key: true, Data: data})
-	a.samples += playout.AACLength
+	a.samples += aac.FrameLength
 }

@@ -5,12 +5,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
-// muxedOutput is the output for a container, as in RTMP and SRT. It converts the audio to AAC,
+// muxedOutput is the output for a container, as in RTMP and SRT. It makes the audio AAC of one format,
 // fills the pauses of both tracks, and interleaves them. Platforms need both tracks, so a missing
 // one is silent or black.
 type muxedOutput struct {
@@ -20,16 +22,22 @@ type muxedOutput struct {
 	interleaved *memory.Account // for the interleaver
 	encoder     sync.WaitGroup
 
-	conn *connection
-	send func(bridge.Frame)
-	aac  *aacTrack
+	format    aac.Format
+	audioIdle bool
+	send      func(bridge.Frame)
+	aac       *aacTrack
 }
 
 func newMuxedOutput(ctx context.Context, d *destination, video *videoTrack) *muxedOutput {
-	return &muxedOutput{destination: d, video: video, hasAAC: d.canEncodeAAC(ctx), interleaved: d.remote.Account.Part(memory.Queues)}
+	return &muxedOutput{destination: d, video: video, format: playout.DefaultAAC(), hasAAC: d.canEncodeAAC(ctx), interleaved: d.remote.Account.Part(memory.Queues)}
 }
 
-func (o *muxedOutput) carriesAudio(string) bool { return o.hasAAC }
+func (o *muxedOutput) audioOf(p *playout.Program) *sfu.Track {
+	if o.aac == nil { // the format is fixed at the start
+		o.format, _ = p.AACFormat()
+	}
+	return p.AudioForAAC(o.format, o.hasAAC)
+}
 
 func (o *muxedOutput) mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame {
 	if source != nil {
@@ -40,20 +48,20 @@ func (o *muxedOutput) mutedVideo(source *playout.Layer, now time.Duration) bridg
 }
 
 func (o *muxedOutput) start(ctx context.Context, c *connection, _ string, now time.Duration) *aacTrack {
-	o.conn, o.send = c, c.queue.push
-	encoder := playout.NewAACEncoder(o.FFmpeg, "destination audio", o.remote.Account, o.Log.With("room", o.room))
+	o.send = (&interleaver{send: c.queue.push, held: frameList{account: o.interleaved}}).push
+	track := playout.AACTrack(o.format)
+	encoder := playout.NewAACEncoder(track, o.FFmpeg, "destination audio", o.remote.Account, o.Log.With("room", o.room))
 	if o.hasAAC {
-		o.send = (&interleaver{send: c.queue.push, held: frameList{account: o.interleaved}}).push
 		o.encoder.Go(func() { encoder.Run(ctx) })
 	}
-	o.aac = newAACTrack(encoder, o.send, c.origin, now)
+	o.aac = newAACTrack(track, encoder, o.send, c.origin, now)
 	c.audio = o.aac.format
 	return o.aac
 }
 
 func (o *muxedOutput) sendVideo(f bridge.Frame) {
-	if !o.hasAAC { // there is no audio to wait for
-		o.aac.fill(f.DTS)
+	if o.audioIdle && !o.hasAAC { // there is no audio to wait for
+		o.aac.fill(f.DTS + 2*o.format.FrameDuration())
 	}
 	o.send(f)
 }
@@ -64,6 +72,7 @@ func (o *muxedOutput) sendAudio(f frame, now time.Duration) error {
 }
 
 func (o *muxedOutput) fillPauses(audioIdle, videoMuted bool, now time.Duration) {
+	o.audioIdle = audioIdle
 	o.aac.pacer.Tick(now, audioIdle)
 	if f, ok := o.video.black(videoMuted, now); ok {
 		o.sendVideo(f)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
@@ -26,8 +27,8 @@ const (
 // output is the part of a pipeline that depends on the protocol. Its methods that send may be
 // called only after start.
 type output interface {
-	// carriesAudio reports whether audio in a playout.Program's AudioCodec can be sent.
-	carriesAudio(codec string) bool
+	// audioOf returns the program's audio track that can be sent, or nil.
+	audioOf(p *playout.Program) *sfu.Track
 	// mutedVideo returns the frame that starts a connection while the source is muted or nil. A
 	// frame without data only gives the time and the format, which is nil for no video.
 	mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame
@@ -198,18 +199,14 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
 	if videoErr != nil {
 		p.video.current = nil
 	}
-	switch {
-	case p.video.lagsBehind(program):
-	case p.carriesAudio():
-		p.audio = p.inputs.open(ctx, program.Audio, program.Session)
-	default:
-		p.audio = nil
+	if !p.video.lagsBehind(program) {
+		p.audio = p.inputs.open(ctx, p.output.audioOf(program), program.Session)
 	}
 	p.inputs.Retain(func(in *input) bool { return in == p.audio || in == p.video.current || in == p.video.target })
 	return nil
 }
 
-func (p *pipeline) carriesAudio() bool { return p.output.carriesAudio(p.program.AudioCodec) }
+func (p *pipeline) carriesAudio() bool { return p.output.audioOf(&p.program) != nil }
 
 // startWithoutPicture starts the connection if no keyframe is to be expected. It returns an
 // error if the destination would lack the video, or get nothing.
@@ -220,7 +217,7 @@ func (p *pipeline) startWithoutPicture(ctx context.Context, now time.Duration) e
 		return p.videoErr
 	case hasVideo:
 		p.startMuted(ctx, program.Sources[0], now)
-	case program.Audio == nil, program.ExpectsVideo && now-timelineStart < trackWait:
+	case !program.HasAudio(), program.ExpectsVideo && now-timelineStart < trackWait:
 	case !p.carriesAudio():
 		return errAudioCodec
 	default:
@@ -261,7 +258,7 @@ func (p *pipeline) state() (state, cause string) {
 		return stateConnecting, ""
 	case slow:
 		problem = errTooSlow
-	case p.program.Audio != nil && !p.carriesAudio(), p.aac != nil && p.aac.isFailing():
+	case p.program.HasAudio() && !p.carriesAudio(), p.aac != nil && p.aac.isFailing():
 		problem = errAudioCodec
 	case p.video.hasRareKeyframes():
 		problem = errRareKeyframes

@@ -21,6 +21,9 @@ import (
 // reconnectDelay lets the server release the stream before a connection with other tracks follows.
 const reconnectDelay = time.Second
 
+// audioWait is how long after its video the audio of an encoder may begin.
+const audioWait = time.Second
+
 // Config configures a Pusher.
 type Config struct {
 	Rooms      *sfu.Rooms
@@ -77,6 +80,7 @@ func (p *Pusher) Push(ctx context.Context, room, publication string, to bridge.R
 		if err := d.awaitPublisher(ctx); err != nil {
 			return err
 		}
+		d.awaitAudio(ctx)
 		switch err := newPipeline(d).run(ctx); {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -135,6 +139,18 @@ func (d *destination) awaitPublisher(ctx context.Context) error {
 		// Changed is signalled for every viewer that joins or leaves.
 		if err := retry.Sleep(ctx, tickInterval); err != nil {
 			return err
+		}
+	}
+}
+
+// awaitAudio waits until a new publisher that has not announced its codecs has audio, which decides
+// the format of a connection. The caller notices an error.
+func (d *destination) awaitAudio(ctx context.Context) {
+	for d.muxed {
+		p, err := d.readProgram()
+		isKnown := p.HasAudio() || p.AudioCodec != "" || p.VideoCodec != ""
+		if err != nil || isKnown || time.Since(p.Since) >= audioWait || retry.Sleep(ctx, tickInterval) != nil {
+			return
 		}
 	}
 }

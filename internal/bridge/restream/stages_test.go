@@ -52,8 +52,9 @@ func TestInterleaver(t *testing.T) {
 
 func TestAACHasNoHoles(t *testing.T) {
 	var sent []bridge.Frame
-	a := newAACTrack(playout.NewAACEncoder(nil, "", nil, nil), func(f bridge.Frame) { sent = append(sent, f) }, timelineStart, timelineStart)
-	now, length := timelineStart, playout.AudioTime(playout.AACLength)
+	track := playout.AACTrack(playout.DefaultAAC())
+	a := newAACTrack(track, playout.NewAACEncoder(track, nil, "", nil, nil), func(f bridge.Frame) { sent = append(sent, f) }, timelineStart, timelineStart)
+	now, length := timelineStart, playout.DefaultAAC().FrameDuration()
 	for _, phase := range []struct{ input, output, failing bool }{{}, {true, true, false}, {true, false, true}, {true, true, false}} {
 		next := now
 		for end := now + 10*time.Second; now < end; now += playout.SilenceDuration {

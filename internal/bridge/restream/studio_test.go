@@ -2,6 +2,7 @@ package restream
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -160,6 +161,9 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 	cfg := sfu.ClaimConfig{Session: fmt.Sprint(name, time.Since(s.epoch)), Video: streams[0].codec != frames.Opus}
 	if streams[len(streams)-1].codec == frames.Opus {
 		cfg.AudioCodec = webrtc.MimeTypeOpus
+	}
+	if cfg.Video {
+		cfg.VideoCodec = "video/" + cmp.Or(streams[0].codec, frames.H264)
 	}
 	claim, err := s.rooms.Publish(testRoom, name, cfg)
 	s.must(err)

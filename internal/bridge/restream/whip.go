@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 // whipOutput is the output for WHIP. It sends each track as it is, with its pauses.
@@ -17,7 +18,12 @@ type whipOutput struct {
 	audioEnd time.Duration // the earliest time of the next packet
 }
 
-func (o *whipOutput) carriesAudio(codec string) bool { return rtpAudioFormat(codec) != nil }
+func (o *whipOutput) audioOf(p *playout.Program) *sfu.Track {
+	if rtpAudioFormat(p.AudioCodec) == nil {
+		return nil
+	}
+	return p.Audio
+}
 
 func (o *whipOutput) mutedVideo(source *playout.Layer, now time.Duration) bridge.Frame {
 	if source == nil {

@@ -39,13 +39,13 @@ func (v *viewer) awaitTracks() error {
 
 // completeStreams adds the parameter sets, and reports whether nothing more is worth waiting for.
 func (v *viewer) completeStreams(late bool) bool {
-	program, since := v.program()
+	program := v.program()
 	v.publisher = program.Session
 	if program.ExpectsVideo && v.streams[0].kind != "video" {
-		return time.Since(since) >= announcedVideoTimeout
+		return time.Since(program.Since) >= announcedVideoTimeout
 	}
 	hasSets := describeSets(v.streams[0], slices.Concat(program.Sources, program.Rungs))
-	return hasSets && len(v.streams) == 2 || late || time.Since(since) >= secondTrackTimeout
+	return hasSets && len(v.streams) == 2 || late || time.Since(program.Since) >= secondTrackTimeout
 }
 
 // missesVideo reports whether the publisher has begun its video after the client got its SDP.
@@ -53,23 +53,16 @@ func (v *viewer) missesVideo() bool {
 	if v.streams[0].kind == "video" || len(newStreams(v.sub.Codecs(), nil)) < 2 {
 		return false
 	}
-	program, _ := v.program()
-	return program.Session == v.publisher
+	return v.program().Session == v.publisher
 }
 
-// program returns what the viewer plays, and when that began.
-func (v *viewer) program() (p playout.Program, since time.Time) {
+// program returns what the viewer plays.
+func (v *viewer) program() playout.Program {
 	labels := v.session.Info().Labels
 	follower, err := v.rooms.Follow(labels.Room)
 	if err != nil { // the session ends with the room
-		return p, time.Now()
+		return playout.Program{}
 	}
 	defer follower.Close()
-	p = playout.ReadProgram(follower, labels.Publication)
-	for _, o := range follower.Offers() {
-		if o.Publication == p.Publication {
-			return p, o.Since
-		}
-	}
-	return p, time.Now()
+	return playout.ReadProgram(follower, labels.Publication)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pion/rtp/codecs"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -34,6 +35,13 @@ func Capability(codec string) (webrtc.RTPCodecCapability, bool) {
 	return c, true
 }
 
+const mimeTypeAAC = "audio/" + frames.AAC
+
+// AACCapability is like Capability for a track that only outputs and other nodes read.
+func AACCapability(f aac.Format) webrtc.RTPCodecCapability {
+	return webrtc.RTPCodecCapability{MimeType: mimeTypeAAC, ClockRate: uint32(f.Rate), Channels: uint16(f.Channels)}
+}
+
 // payloader cuts the frames of one track into RTP payloads.
 type payloader struct {
 	mimeType string
@@ -48,7 +56,7 @@ type payloader struct {
 func (p *payloader) is(mimeType string) bool { return strings.EqualFold(p.mimeType, mimeType) }
 
 func (p *payloader) isAudio() bool {
-	return p.is(webrtc.MimeTypeOpus) || p.is(webrtc.MimeTypePCMU) || p.is(webrtc.MimeTypePCMA) || p.is(webrtc.MimeTypeG722)
+	return p.is(webrtc.MimeTypeOpus) || p.is(webrtc.MimeTypePCMU) || p.is(webrtc.MimeTypePCMA) || p.is(webrtc.MimeTypeG722) || p.is(mimeTypeAAC)
 }
 
 // split emits the RTP payloads of a frame, or nothing if it returns an error.
@@ -79,6 +87,8 @@ func (p *payloader) split(data []byte) error {
 		p.emitAll(p.av1.Payload(maxPayload, data))
 	case !p.isAudio():
 		return fmt.Errorf("codec %s is not supported", p.mimeType)
+	case p.is(mimeTypeAAC) && len(data) <= aac.MaxFrameSize: // it is never sent in a datagram
+		p.emit(nil, data)
 	case len(data) > maxPayload:
 		return fmt.Errorf("audio frame of %d bytes: the limit is %d", len(data), maxPayload)
 	default:

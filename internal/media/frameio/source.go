@@ -83,7 +83,7 @@ func (s *Source) SSRC() uint32 { return s.ssrc }
 
 // TrackConfig describes the packets. For video it enables keyframe requests and rotation.
 func (s *Source) TrackConfig() sfu.TrackConfig {
-	cfg := sfu.TrackConfig{Kind: "audio", Codec: s.codec, SSRC: s.ssrc}
+	cfg := sfu.TrackConfig{Kind: "audio", Codec: s.codec, SSRC: s.ssrc, Original: s.payloader.is(mimeTypeAAC)}
 	if !s.payloader.isAudio() {
 		cfg.Kind = "video"
 		cfg.Codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}

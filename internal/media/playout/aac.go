@@ -8,19 +8,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
 	aacArgs = "-nostdin -v error -probesize 32 -analyzeduration 0 -threads 1 -copyts -protocol_whitelist pipe -f matroska -i %s " +
-		"-af aresample=48000:async=1 -ac 2 -c:a aac -aac_coder fast -b:a 128k -flush_packets 1 -f flv -flvflags no_duration_filesize %s"
+		"-af aresample=%d:async=1 -ac %d -c:a aac -aac_coder fast -b:a 128k -flush_packets 1 -f flv -flvflags no_duration_filesize %s"
 	// AACBitrate is the encoder's rate in bit/s.
 	AACBitrate = 128000
-	// AACLength is the number of samples in a frame.
-	AACLength = 1024
 
 	// aacOrigin leaves room for the encoder's delay: FLV has no negative times.
 	aacOrigin = 10 * time.Second
@@ -38,6 +38,7 @@ type aacInput struct {
 
 // AACEncoder converts a stream without holes to AAC, and restarts ffmpeg when it fails.
 type AACEncoder struct {
+	format  *frames.Track
 	tool    *ffmpeg.Tool
 	name    string          // of the child process
 	account *memory.Account // is charged for the process
@@ -45,20 +46,27 @@ type AACEncoder struct {
 	in      chan aacInput
 	out     chan AudioFrame
 
-	origin time.Duration // ffmpeg's time of a process's first input
+	origin   time.Duration // ffmpeg's time of a process's first input
+	encoding bool          // the last frame was queued; only Write uses it
 }
 
-// NewAACEncoder returns an encoder of stereo AAC-LC at AudioRate. name says in logs what it is for.
-func NewAACEncoder(tool *ffmpeg.Tool, name string, account *memory.Account, log *slog.Logger) *AACEncoder {
-	return &AACEncoder{tool: tool, name: name, account: account, log: log, in: make(chan aacInput, aacQueue), out: make(chan AudioFrame, aacQueue), origin: aacOrigin}
+// NewAACEncoder returns an encoder of an AACTrack. name says in logs what it is for.
+func NewAACEncoder(format *frames.Track, tool *ffmpeg.Tool, name string, account *memory.Account, log *slog.Logger) *AACEncoder {
+	return &AACEncoder{format: format, tool: tool, name: name, account: account, log: log, in: make(chan aacInput, aacQueue), out: make(chan AudioFrame, aacQueue), origin: aacOrigin}
 }
 
-// Write queues a frame, or drops it if ffmpeg is not reading.
-func (e *AACEncoder) Write(track *frames.Track, f AudioFrame) {
-	select {
-	case e.in <- aacInput{f, track}:
-	default:
+// Write queues a frame, or drops it if ffmpeg is not reading. It returns false for a frame that
+// already has the encoder's format. The caller uses that unchanged, and ffmpeg ends.
+func (e *AACEncoder) Write(track *frames.Track, f AudioFrame) (taken bool) {
+	taken = !sameAudio(track, e.format)
+	if taken || e.encoding {
+		select {
+		case e.in <- aacInput{f, track}:
+			e.encoding = taken
+		default:
+		}
 	}
+	return taken
 }
 
 // Frames returns the output. It has holes where ffmpeg has failed.
@@ -88,7 +96,10 @@ func (e *AACEncoder) encode(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), ffmpeg.OutputURL(0)))
+	if sameAudio(first.track, e.format) {
+		return ffmpeg.ErrInterrupted
+	}
+	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), e.format.Rate, e.format.Channels, ffmpeg.OutputURL(0)))
 	cmd := ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Outputs: 1, Urgent: true}
 	timeouts := ffmpeg.Timeouts{Startup: aacStartup, Stall: aacStall, Continuous: true}
 	write := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.feed(ctx, c, first) }
@@ -102,7 +113,7 @@ func (e *AACEncoder) feed(ctx context.Context, to io.Writer, first aacInput) err
 	if err != nil {
 		return err
 	}
-	for f := first; f.track.Codec == first.track.Codec && f.track.Channels == first.track.Channels; {
+	for f := first; sameAudio(f.track, first.track); {
 		if err := w.Write((e.origin + f.At - first.At).Milliseconds(), true, f.Data); err != nil {
 			return fmt.Errorf("writing to ffmpeg: %w", err)
 		}
@@ -119,14 +130,14 @@ func (e *AACEncoder) feed(ctx context.Context, to io.Writer, first aacInput) err
 // wrap. The first frame is the encoder's delay, and ends where the input began.
 func (e *AACEncoder) collect(ctx context.Context, c *ffmpeg.Conversion, start time.Duration) error {
 	r := frameio.NewFLVReader(c.Out[0])
-	for position := int64(-AACLength); ; position += AACLength {
+	for position := int64(-aac.FrameLength); ; position += aac.FrameLength {
 		p, err := r.Read()
 		if err != nil {
 			return fmt.Errorf("reading from ffmpeg: %w", err)
 		}
 		c.Responded()
 		select {
-		case e.out <- AudioFrame{At: start + AudioTime(position), Duration: AudioTime(AACLength), Data: p.Data}:
+		case e.out <- AudioFrame{At: start + rtptime.Duration(position, int64(e.format.Rate)), Duration: e.format.Duration(p.Data), Data: p.Data}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -33,10 +33,8 @@ type AudioPacer struct {
 
 // NewAudioPacer returns a pacer that passes its frames to write. late gets the duration of each
 // packet that came after silence had taken its place.
-func NewAudioPacer(now time.Duration, write func(*frames.Track, AudioFrame), late func(time.Duration)) *AudioPacer {
-	// The dOps record of stereo at 48 kHz, for the silence before the first packet.
-	record := []byte{0, 2, 0, 0, 0, 0, 0xbb, 0x80, 0, 0, 0}
-	track := &frames.Track{Kind: "audio", Codec: frames.Opus, Rate: AudioRate, Channels: 2, Config: record}
+// The silence before the first packet has the format of track.
+func NewAudioPacer(now time.Duration, track *frames.Track, write func(*frames.Track, AudioFrame), late func(time.Duration)) *AudioPacer {
 	return &AudioPacer{write: write, late: late, track: track, end: now - idleGrace}
 }
 
@@ -46,16 +44,23 @@ func (p *AudioPacer) Push(track *frames.Track, data []byte, at, arrived, now tim
 	if duration <= 0 || duration > maxAudioFrame {
 		return
 	}
+	tolerance := MaxAudioDrift
+	if track.Codec == frames.AAC && duration > MaxAudioDrift { // at a low rate, its silence is as long
+		tolerance = max(tolerance, duration*3/5)
+		if track != p.track {
+			p.fill(at + SilenceDuration/2)
+		}
+	}
 	p.track = track
 	p.Advance(at+duration, arrived, now)
-	if at < p.end-MaxAudioDrift {
+	if at < p.end-tolerance {
 		if at < p.expired { // otherwise the publisher's clock is fast
 			p.late(duration)
 		}
 		return
 	}
-	if at > p.end+MaxAudioDrift {
-		p.fill(at + SilenceDuration/2)
+	if at > p.end+tolerance {
+		p.fill(at + Silence(track).Duration/2)
 	}
 	p.emit(data, duration)
 }
@@ -73,8 +78,8 @@ func (p *AudioPacer) Tick(now time.Duration, idle bool) {
 }
 
 func (p *AudioPacer) fill(until time.Duration) {
-	for p.end+SilenceDuration <= until {
-		p.emit(frames.Silence(p.track.Codec), SilenceDuration)
+	for silence := Silence(p.track); p.end+silence.Duration <= until; {
+		p.emit(silence.Data, silence.Duration)
 	}
 }
 

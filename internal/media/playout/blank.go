@@ -36,8 +36,3 @@ func Black(codec string) (*frames.Track, []byte) {
 	data, _ := hex.DecodeString(picture)
 	return &frames.Track{Codec: codec, Width: 320, Height: 180, Config: config}, data
 }
-
-// SilentAAC returns a frame of silence in the format of an AACEncoder.
-func SilentAAC() AudioFrame {
-	return AudioFrame{Data: []byte{0x21, 0x10, 0x04, 0x60, 0x8c, 0x1c}, Duration: AudioTime(AACLength)}
-}

@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -18,17 +21,17 @@ func TestE2EAACAcrossFLVWrap(t *testing.T) {
 	t.Parallel()
 	const timelineStart = 100 * time.Second
 	for _, path := range []string{recordingtest.Program(t), "/usr/bin/ffmpeg"}[:testwait.Size(1, 2)] {
-		e := NewAACEncoder(ffmpeg.New(path, slog.New(slog.DiscardHandler)), "test", nil, slog.New(slog.DiscardHandler))
+		e := NewAACEncoder(AACTrack(DefaultAAC()), ffmpeg.New(path, slog.New(slog.DiscardHandler)), "test", nil, slog.New(slog.DiscardHandler))
 		e.origin = (1<<31 - 1000) * time.Millisecond
 		var wg sync.WaitGroup
 		t.Cleanup(wg.Wait)
-		pacer := NewAudioPacer(timelineStart+idleGrace, e.Write, nil)
+		pacer := NewAudioPacer(timelineStart+idleGrace, OpusTrack(), func(track *frames.Track, f AudioFrame) { e.Write(track, f) }, nil)
 		pacer.fill(timelineStart + 4*time.Second)
 		wg.Go(func() { e.Run(t.Context()) })
-		for n := range int64(3 * AudioRate / AACLength) {
+		for n := range int64(3 * AudioRate / aac.FrameLength) {
 			select {
 			case f := <-e.out:
-				if want := timelineStart + AudioTime((n-1)*AACLength); f.At != want {
+				if want := timelineStart + rtptime.Duration((n-1)*aac.FrameLength, AudioRate); f.At != want {
 					t.Fatalf("%s: frame %d is at %v, want %v", path, n, f.At, want)
 				}
 			case <-time.After(testwait.HangGuard):

@@ -1,9 +1,12 @@
 package playout
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -20,7 +23,8 @@ func (l *Layer) Area() int { return l.Width * l.Height }
 
 // Program is a snapshot of what a room shows.
 type Program struct {
-	Publication, Session string // of the video; "" without a program
+	Publication, Session string    // of the video; "" without a program
+	Since                time.Time // when its publisher began
 	ExpectsVideo, Muted  bool
 	VideoCodec           string   // of the announced track; "" if the offer only has a place for one
 	Sources, Rungs       []*Layer // best first; only H264 rungs
@@ -28,6 +32,9 @@ type Program struct {
 	Audio      *sfu.Track // nil without audio
 	AudioCodec string     // of the track, which may only be announced
 	AudioMuted bool
+
+	Original       *sfu.Track // see sfu.Offer; may be nil
+	OriginalFormat aac.Format // zero without one
 
 	Live    map[string]bool     // the names of all publications
 	Offered map[*sfu.Track]bool // the tracks of all publications
@@ -43,10 +50,14 @@ func ReadProgram(f *sfu.Follower, publication string) Program {
 	for _, o := range f.Offers() {
 		if o.Publication == video {
 			p.Publication, p.Session, p.ExpectsVideo, p.Muted = video, o.Session, o.Video, o.Muted.Video
-			p.VideoCodec = codecName(o.VideoCodec)
+			p.VideoCodec, p.Since = codecName(o.VideoCodec), o.Since
 		}
 		if o.Publication == audio {
 			p.AudioCodec, p.AudioMuted = codecName(o.AudioCodec), o.Muted.Audio
+			if o.Original != nil {
+				codec := o.Original.Offer().Codec
+				p.Original, p.OriginalFormat = o.Original, aac.Format{Rate: int(codec.ClockRate), Channels: int(codec.Channels)}
+			}
 		}
 		p.Live[o.Publication] = true
 		for _, t := range o.Tracks {
@@ -78,6 +89,26 @@ func (p *Program) add(t *sfu.Track, video, audio bool) {
 	case l.Codec == frames.H264:
 		p.Rungs = append(p.Rungs, l)
 	}
+}
+
+// HasAudio reports whether there is an audio track of any kind.
+func (p *Program) HasAudio() bool { return p.Audio != nil || p.Original != nil }
+
+// AACFormat returns the format for an output that begins now, and whether it is the original's.
+// Platforms and players take only two rates for certain.
+func (p *Program) AACFormat() (f aac.Format, isOriginal bool) {
+	if rate := p.OriginalFormat.Rate; rate == 44100 || rate == 48000 {
+		return p.OriginalFormat, true
+	}
+	return DefaultAAC(), false
+}
+
+// AudioForAAC returns the track from which an output gets AAC of a format, or nil.
+func (p *Program) AudioForAAC(f aac.Format, canEncode bool) *sfu.Track {
+	if canEncode || p.OriginalFormat == f {
+		return cmp.Or(p.Original, p.Audio)
+	}
+	return nil
 }
 
 // HasRepair reports whether a rung has the source's size, but for rounding. If the source's pixels

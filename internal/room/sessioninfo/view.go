@@ -44,9 +44,17 @@ type advice struct {
 
 // Track is a published track in the JSON of the API.
 type Track struct {
-	Kind   string  `json:"kind"`
-	Codec  string  `json:"codec"`
-	Layers []layer `json:"layers"` // the publisher's, best first, then the derived ones
+	Kind     string    `json:"kind"`
+	Codec    string    `json:"codec"`
+	Layers   []layer   `json:"layers"` // the publisher's, best first, then the derived ones
+	Original *original `json:"original,omitempty"`
+}
+
+type original struct {
+	Codec      string `json:"codec"`
+	SampleRate int    `json:"sample_rate"`
+	Channels   int    `json:"channels"`
+	Converting bool   `json:"converting"`
 }
 
 type layer struct {
@@ -130,7 +138,7 @@ func sentTracks(pub sfu.PublicationInfo) []Track {
 func Tracks(pub sfu.PublicationInfo) []Track {
 	tracks := make([]Track, 0, len(pub.Tracks))
 	for _, t := range pub.Tracks {
-		track := Track{Kind: t.Kind, Codec: t.Codec, Layers: make([]layer, 0, len(t.Layers))}
+		track := Track{Kind: t.Kind, Codec: t.Codec, Layers: make([]layer, 0, len(t.Layers)), Original: (*original)(t.Original)}
 		for _, l := range t.Layers {
 			track.Layers = append(track.Layers, layer(l))
 		}

@@ -6,7 +6,9 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 type audioQueue struct {
 	playout.Progress
 	format   *format
+	rate     int64 // Hz
 	silence  playout.AudioFrame
 	replaced func(time.Duration) // is told of the silence that stands for frames
 	active   bool                // it has joined the segments
@@ -34,10 +37,15 @@ type audioQueue struct {
 	start, end int64          // in ticks
 }
 
-func newAudioQueue(codec string, replaced func(time.Duration)) (*audioQueue, error) {
-	f, err := newAudioFormat(codec)
-	return &audioQueue{format: f, silence: silentFrame(codec), replaced: replaced}, err
+func newAudioQueue(t *frames.Track, replaced func(time.Duration)) (*audioQueue, error) {
+	f, err := newAudioFormat(t)
+	return &audioQueue{format: f, rate: int64(t.Rate), silence: playout.Silence(t), replaced: replaced}, err
 }
+
+// ticks rounds a time to the time scale of the audio.
+func (q *audioQueue) ticks(d time.Duration) int64 { return rtptime.NearestTicks(d, q.rate) }
+
+func (q *audioQueue) duration(ticks int64) time.Duration { return rtptime.Duration(ticks, q.rate) }
 
 // grace returns how long a part waits for frames that are overdue. The pacer fills every pause
 // within playout.AudioGrace, so only a failing encoder exceeds that.
@@ -63,8 +71,8 @@ func (q *audioQueue) push(f playout.AudioFrame, now time.Duration) {
 // places at least one.
 func (q *audioQueue) place(before time.Duration, force bool) {
 	used := 0
-	for ; force || q.end < audioTicks(before); force = false {
-		at := playout.AudioTime(q.end)
+	for ; force || q.end < q.ticks(before); force = false {
+		at := q.duration(q.end)
 		for used < len(q.frames) && q.frames[used].At < at-audioTolerance {
 			used++
 		}
@@ -76,8 +84,8 @@ func (q *audioQueue) place(before time.Duration, force bool) {
 		} else if q.stalled || q.flowed {
 			q.replaced(f.Duration)
 		}
-		q.placed = append(q.placed, &fmp4.Sample{Duration: uint32(audioTicks(f.Duration)), Payload: f.Data})
-		q.end += audioTicks(f.Duration)
+		q.placed = append(q.placed, &fmp4.Sample{Duration: uint32(q.ticks(f.Duration)), Payload: f.Data})
+		q.end += q.ticks(f.Duration)
 	}
 	q.frames = slices.Delete(q.frames, 0, used)
 }
@@ -85,12 +93,12 @@ func (q *audioQueue) place(before time.Duration, force bool) {
 // take returns the placed frames as parts. Whole frames may exceed the part target where
 // the video does not; unless all is set, a small remainder waits for the next part.
 func (q *audioQueue) take(all bool) (parts []fragment) {
-	for len(q.placed) > 0 && (all || len(parts) == 0 || playout.AudioTime(q.end-q.start) > maxAudioCarry) {
+	for len(q.placed) > 0 && (all || len(parts) == 0 || q.duration(q.end-q.start) > maxAudioCarry) {
 		n, length := 0, int64(0)
-		for ; n < len(q.placed) && length+int64(q.placed[n].Duration) <= audioTicks(partTarget); n++ {
+		for ; n < len(q.placed) && length+int64(q.placed[n].Duration) <= q.ticks(partTarget); n++ {
 			length += int64(q.placed[n].Duration)
 		}
-		parts = append(parts, fragment{format: q.format, start: q.start, duration: playout.AudioTime(length), samples: q.placed[:n]})
+		parts = append(parts, fragment{format: q.format, start: q.start, duration: q.duration(length), samples: q.placed[:n]})
 		q.placed, q.start = q.placed[n:], q.start+length
 	}
 	return parts

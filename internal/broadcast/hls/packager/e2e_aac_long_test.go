@@ -16,10 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -72,7 +73,7 @@ func TestE2EAAC(t *testing.T) {
 				if n := s.cfg.FFmpeg.Running(); n != 0 {
 					t.Errorf("got %d children after the end", n)
 				}
-				if _, n := decode(t, path, index); n < 5*audioRate/playout.AACLength {
+				if _, n := decode(t, path, index); n < 5*audioRate/aac.FrameLength {
 					t.Errorf("got %d audio frames, want those of 5 s", n)
 				}
 				offsets := recordingtest.Offsets(t, index)
@@ -117,7 +118,7 @@ func TestE2EAACEncoderFails(t *testing.T) {
 			s.await("silence", "audio", func(h *history) bool {
 				return slices.ContainsFunc(h.parts[parts:], func(p seenPart) bool {
 					parts++
-					return bytes.Equal(p.samples[0].data, silentFrame(aac).Data)
+					return bytes.Equal(p.samples[0].data, silentFrame(frames.AAC).Data)
 				})
 			})
 			s.await("the tone's return", "audio", func(h *history) bool { return audible(h.parts[parts:]) > 0 })

@@ -17,23 +17,18 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mp4/codecs"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
 	videoRate = 90000 // ticks per second
-	audioRate = playout.AudioRate
 	trackID   = 1
-
-	aac = "AAC" // beside the codec names of package frames
 )
 
 var errRecord = errors.New("invalid configuration record")
 
-// videoTicks and audioTicks round a time to a track's time scale.
+// videoTicks rounds a time to the time scale of video.
 func videoTicks(d time.Duration) int64 { return rtptime.NearestTicks(d, videoRate) }
-func audioTicks(d time.Duration) int64 { return rtptime.NearestTicks(d, audioRate) }
 
 // format is a decoder configuration. It is immutable, and a rendition has a discontinuity
 // wherever the pointer changes.
@@ -44,14 +39,14 @@ type format struct {
 	sps           *h264.SPS // nil for other codecs
 }
 
-// newAudioFormat returns the format of stereo AAC-LC or Opus.
-func newAudioFormat(codec string) (*format, error) {
-	if codec == frames.Opus {
-		init, err := marshalInit(&codecs.Opus{ChannelCount: 2}, audioRate)
+// newAudioFormat returns the format of AAC-LC or stereo Opus.
+func newAudioFormat(t *frames.Track) (*format, error) {
+	if t.Codec == frames.Opus {
+		init, err := marshalInit(&codecs.Opus{ChannelCount: 2}, t.Rate)
 		return &format{codecs: "opus", init: init}, err
 	}
-	config := mpeg4audio.AudioSpecificConfig{Type: mpeg4audio.ObjectTypeAACLC, SampleRate: audioRate, ChannelConfig: 2}
-	init, err := marshalInit(&codecs.MPEG4Audio{Config: config}, audioRate)
+	config := mpeg4audio.AudioSpecificConfig{Type: mpeg4audio.ObjectTypeAACLC, SampleRate: int(t.Rate), ChannelConfig: uint8(t.Channels)}
+	init, err := marshalInit(&codecs.MPEG4Audio{Config: config}, t.Rate)
 	return &format{codecs: "mp4a.40.2", init: init}, err
 }
 

@@ -53,7 +53,7 @@ func FuzzVideoFormat(f *testing.F) {
 }
 
 func FuzzDecodeHandover(f *testing.F) {
-	b := newBench(f, minTarget, aac, frames.H264)
+	b := newBench(f, minTarget, frames.AAC, frames.H264)
 	b.feed(2500*time.Millisecond, 1, 25)
 	var seed bytes.Buffer
 	if err := b.window.update(b.endSegment); err != nil || b.window.handover(b.at).Encode(&seed) != nil {

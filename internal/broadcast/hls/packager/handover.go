@@ -66,7 +66,10 @@ func DecodeHandover(r io.Reader) (*Handover, error) {
 	}
 	for i, r := range s.Renditions {
 		sameName := func(o *rendition) bool { return o.Name == r.Name }
-		if slices.ContainsFunc(s.Renditions[:i], sameName) || r.Audio && r.Codec != aac && r.Codec != frames.Opus {
+		if slices.ContainsFunc(s.Renditions[:i], sameName) || r.Audio && r.Codec != frames.AAC && r.Codec != frames.Opus {
+			return nil, errHandover
+		}
+		if r.audioFormat().Config() == nil {
 			return nil, errHandover
 		}
 		for _, segment := range r.Segments {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
@@ -63,7 +63,7 @@ type muxer struct {
 
 // margin returns by how much a segment's video must stay below the target duration.
 func (m *muxer) margin() time.Duration {
-	if m.sound != nil && m.sound.Codec != aac {
+	if m.sound != nil && m.sound.Codec != frames.AAC {
 		return opusMargin
 	}
 	return targetMargin
@@ -82,7 +82,7 @@ func (m *muxer) begin(at time.Duration) {
 // joinAudio starts the audio, if it is new, with the segment that begins at m.at.
 func (m *muxer) joinAudio() {
 	if m.audio != nil && !m.audio.active {
-		m.audio.active, m.audio.start, m.audio.end = true, audioTicks(m.at), audioTicks(m.at)
+		m.audio.active, m.audio.start, m.audio.end = true, m.audio.ticks(m.at), m.audio.ticks(m.at)
 	}
 	m.maxSegment = m.window.target - m.margin()
 }
@@ -252,7 +252,7 @@ func (m *muxer) partEnd(lead *videoOutput) (end time.Duration, last bool) {
 
 func (m *muxer) writeAudio(all bool) {
 	for _, f := range m.audio.take(all) {
-		m.window.add(m.sound, playout.AudioTime(f.start), f)
+		m.window.add(m.sound, m.audio.duration(f.start), f)
 	}
 }
 

@@ -42,7 +42,7 @@ func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs
 	}
 	if audioCodec != "" {
 		var err error
-		b.audio, err = newAudioQueue(audioCodec, func(d time.Duration) { b.replaced += d })
+		b.audio, err = newAudioQueue(audioTrack(audioCodec), func(d time.Duration) { b.replaced += d })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -135,7 +135,7 @@ func TestPlaylistInvariants(t *testing.T) {
 	for seed := range uint64(testwait.Size(3, 120)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
-			audioCodec := []string{"", aac, frames.Opus}[seed%3]
+			audioCodec := []string{"", frames.AAC, frames.Opus}[seed%3]
 			codecs := []string{frames.H264, frames.H264, frames.VP9}[:r.IntN(4)]
 			if audioCodec == "" && len(codecs) == 0 {
 				codecs = []string{frames.AV1}
@@ -178,8 +178,9 @@ func TestPlaylistInvariants(t *testing.T) {
 func TestTicksAfterYears(t *testing.T) {
 	const age = 10 * 365 * 24 * time.Hour
 	seconds := int64(age / time.Second)
-	if videoTicks(age) != seconds*videoRate || audioTicks(age) != seconds*audioRate || audioTicks(playout.AudioTime(seconds*audioRate+1)) != seconds*audioRate+1 {
-		t.Errorf("got %d and %d ticks after %v", videoTicks(age), audioTicks(age), age)
+	q := audioQueue{rate: audioRate}
+	if videoTicks(age) != seconds*videoRate || q.ticks(age) != seconds*audioRate || q.ticks(q.duration(seconds*audioRate+1)) != seconds*audioRate+1 {
+		t.Errorf("got %d and %d ticks after %v", videoTicks(age), q.ticks(age), age)
 	}
 }
 
@@ -333,3 +334,14 @@ func BenchmarkPackage(b *testing.B) {
 	}
 	b.ReportMetric(float64(m.window.bytes)/(1<<20), "MiB-held")
 }
+
+const audioRate = playout.AudioRate
+
+func audioTrack(codec string) *frames.Track {
+	if codec == frames.AAC {
+		return playout.AACTrack(playout.DefaultAAC())
+	}
+	return playout.OpusTrack()
+}
+
+func silentFrame(codec string) playout.AudioFrame { return playout.Silence(audioTrack(codec)) }

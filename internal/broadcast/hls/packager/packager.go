@@ -25,7 +25,7 @@ const baseMemory = 256 << 10
 type Config struct {
 	Room   string
 	Rooms  *sfu.Rooms
-	FFmpeg *ffmpeg.Tool // makes AAC; nil or missing leaves the audio as Opus
+	FFmpeg *ffmpeg.Tool // makes AAC; nil or missing leaves the audio as it is
 	// Hold asks for the rungs of a publication, and Status says whether they will come.
 	// CanTranscode says whether they could, without a hold. All are nil on a node that does not transcode.
 	Hold         func(publication string, w transcode.Want) (release func())

@@ -43,7 +43,7 @@ type pipeline struct {
 	slots    []*slot
 	queues   *memory.Account // for the frames of the slots
 
-	audioCodec string // aac or frames.Opus
+	canEncode  bool // ffmpeg makes AAC
 	audioInput *input
 	pacer      *playout.AudioPacer       // nil without audio
 	encoded    <-chan playout.AudioFrame // nil without an encoder
@@ -111,14 +111,13 @@ func (p *pipeline) queuedBytes() (size int) {
 	return size
 }
 
-// launch chooses the audio codec and restores the renditions of a handover.
+// launch checks for an AAC encoder and restores the renditions of a handover.
 func (p *pipeline) launch(ctx context.Context) error {
-	p.audioCodec = frames.Opus
 	if p.cfg.FFmpeg != nil {
 		if info, err := p.cfg.FFmpeg.Probe(ctx); err == nil && info.HasEncoder("aac") {
-			p.audioCodec = aac
+			p.canEncode = true
 		} else if ctx.Err() == nil {
-			p.cfg.Log.Info("HLS audio stays Opus, because ffmpeg or its AAC encoder is missing", "error", err)
+			p.cfg.Log.Info("HLS audio is not converted, because ffmpeg or its AAC encoder is missing", "error", err)
 		}
 	}
 	if ctx.Err() != nil {
@@ -130,10 +129,9 @@ func (p *pipeline) launch(ctx context.Context) error {
 		switch {
 		case !r.Audio:
 			err = p.addSlot(r)
-		case r.Codec == aac && p.audioCodec != aac:
+		case r.Codec == frames.AAC && !p.canEncode && r.Original.Rate == 0:
 			err = errNoAAC
 		default:
-			p.audioCodec = r.Codec
 			err = p.addAudio(ctx, r)
 		}
 		if err != nil {
@@ -219,57 +217,3 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 
 // announced reports whether players may know the renditions, so that none can be removed.
 func (p *pipeline) announced() bool { return p.started || p.resumed }
-
-// assignAudio reads the program's audio, if it can be packaged. Audio that the publisher has
-// only announced is silence.
-func (p *pipeline) assignAudio(ctx context.Context) error {
-	p.audioInput = nil
-	track := p.program.Audio
-	if p.program.AudioCodec == "" || p.audioCodec != aac && !p.program.hasOpus() {
-		return nil
-	}
-	if p.pacer == nil {
-		r := &rendition{Name: "audio", Codec: p.audioCodec, Audio: true}
-		if p.audioCodec == aac {
-			r.Bitrate = playout.AACBitrate
-		}
-		if err := p.addAudio(ctx, r); err != nil {
-			return err
-		}
-		if p.started {
-			if err := p.muxer.window.update(p.register); err != nil {
-				return err
-			}
-		}
-	}
-	if track != nil {
-		p.audioInput = p.inputs.open(ctx, track)
-	}
-	return nil
-}
-
-// isAudioIdle reports whether the audio is muted or absent.
-func (p *pipeline) isAudioIdle() bool { return p.audioInput == nil || p.program.AudioMuted }
-
-func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
-	replaced := func(d time.Duration) {
-		if !p.isAudioIdle() { // otherwise only the pacer's own silence was late
-			p.silence.addLate(d)
-		}
-	}
-	if r.Codec == aac {
-		replaced = p.silence.addEncoder
-	}
-	queue, err := newAudioQueue(r.Codec, replaced)
-	if err != nil {
-		return err
-	}
-	write := func(_ *frames.Track, f playout.AudioFrame) { queue.push(f, p.now()) }
-	if r.Codec == aac {
-		e := playout.NewAACEncoder(p.cfg.FFmpeg, "HLS audio", p.muxer.window.account, p.cfg.Log)
-		p.encoder.Go(func() { e.Run(ctx) })
-		write, p.encoded = e.Write, e.Frames()
-	}
-	p.muxer.audio, p.muxer.sound, p.pacer = queue, r, playout.NewAudioPacer(p.now(), write, p.silence.addLate)
-	return nil
-}

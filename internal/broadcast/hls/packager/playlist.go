@@ -124,7 +124,7 @@ func (w *window) renderMultivariant() []byte {
 	sortVariants(variants, audio)
 	b := []byte(playlistHeader)
 	if audio != nil {
-		b = fmt.Appendf(b, "#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"audio\",NAME=\"audio\",LANGUAGE=\"und\",DEFAULT=YES,AUTOSELECT=YES,CHANNELS=\"2\",URI=%q\n", w.uri(audio))
+		b = fmt.Appendf(b, "#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"audio\",NAME=\"audio\",LANGUAGE=\"und\",DEFAULT=YES,AUTOSELECT=YES,CHANNELS=\"%d\",URI=%q\n", audio.audioFormat().Channels, w.uri(audio))
 	}
 	for _, r := range variants {
 		b = w.appendVariant(b, r, audio)

@@ -4,6 +4,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/aac"
 )
 
 // The fields of these types are exported for the encoding of a Handover.
@@ -11,8 +13,10 @@ import (
 // rendition is the content of one media playlist.
 type rendition struct {
 	Name  string
-	Codec string // a name of package frames, or aac
+	Codec string // a name of package frames
 	Audio bool
+	// Original is the format of AAC that began as an encoder's. It is zero for other audio.
+	Original aac.Format
 
 	// What a video rendition was made for, by which it is matched to tracks.
 	RID     string

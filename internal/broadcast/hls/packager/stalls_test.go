@@ -85,8 +85,8 @@ func TestReplacedAudioIsCountedAndLogged(t *testing.T) {
 
 func TestFailedEncoderIsCounted(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, minTarget, aac, frames.H264)
-	encoded := playout.AudioFrame{At: b.now, Duration: playout.AudioTime(playout.AACLength), Data: []byte{1}}
+	b := newBench(t, minTarget, frames.AAC, frames.H264)
+	encoded := playout.AudioFrame{At: b.now, Duration: playout.DefaultAAC().FrameDuration(), Data: []byte{1}}
 	for _, phase := range []struct {
 		works bool
 		want  time.Duration
@@ -99,7 +99,7 @@ func TestFailedEncoderIsCounted(t *testing.T) {
 			}
 			b.feed(40*time.Millisecond, 10, 25)
 		}
-		if b.replaced > phase.want+playout.AudioTime(playout.AACLength) || b.replaced < phase.want-2*partTarget || b.now-b.at > 2*partTarget {
+		if b.replaced > phase.want+playout.DefaultAAC().FrameDuration() || b.replaced < phase.want-2*partTarget || b.now-b.at > 2*partTarget {
 			t.Errorf("got %v of silence and a delay of %v, want about %v and a part", b.replaced, b.now-b.at, phase.want)
 		}
 	}
@@ -108,8 +108,8 @@ func TestFailedEncoderIsCounted(t *testing.T) {
 // On a busy node the encoder starts late, and then gets the CPU only now and then.
 func TestUnsteadyEncoderIsAwaited(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, minTarget, aac, frames.H264)
-	encoded := playout.AudioFrame{At: b.now, Duration: playout.AudioTime(playout.AACLength), Data: []byte{1}}
+	b := newBench(t, minTarget, frames.AAC, frames.H264)
+	encoded := playout.AudioFrame{At: b.now, Duration: playout.DefaultAAC().FrameDuration(), Data: []byte{1}}
 	b.feed(2*time.Second, 10, 25)
 	atStart := b.replaced
 	for range 10 {

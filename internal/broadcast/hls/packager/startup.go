@@ -1,6 +1,7 @@
 package packager
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -107,8 +108,8 @@ func (p *pipeline) checkTracks() error {
 		return p.addSlot(&rendition{Name: "source", Codec: p.blackCodec()})
 	case len(prog.Sources) == 0 && p.pacer != nil:
 		return nil
-	case len(prog.Sources) == 0 && prog.Audio != nil:
-		return fmt.Errorf("%w: the audio is %s, which needs ffmpeg; install ffmpeg on the node, or publish Opus", ErrUnsupported, prog.AudioCodec)
+	case len(prog.Sources) == 0 && prog.HasAudio():
+		return fmt.Errorf("%w: the audio is %s, which needs ffmpeg; install ffmpeg on the node, or publish Opus", ErrUnsupported, cmp.Or(prog.AudioCodec, "AAC at another rate than 44.1 or 48 kHz"))
 	case len(prog.Sources) == 0:
 		return ErrNotLive
 	case p.rungs.last.Detail != "":

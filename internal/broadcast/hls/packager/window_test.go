@@ -31,7 +31,7 @@ func TestWindowIsBoundedWhileCatchingUp(t *testing.T) {
 }
 
 func TestInconsistentHandover(t *testing.T) {
-	b := newBench(t, minTarget, aac, frames.H264)
+	b := newBench(t, minTarget, frames.AAC, frames.H264)
 	b.feed(2500*time.Millisecond, 1, 25)
 	if err := b.window.update(b.endSegment); err != nil {
 		t.Fatal(err)

@@ -23,12 +23,12 @@ type testCluster struct {
 
 func rtmpAddress(node string) string { return "127.0.0.1:193" + node[1:] }
 
-func startCluster(t *testing.T) (c testCluster) {
+func startCluster(t *testing.T, options ...func(*gateway.Config)) (c testCluster) {
 	t.Helper()
-	c.nodes = fixture.StartNodes(t, 3, fixture.WithKeys(t), fixture.WithRelayAlways, func(cfg *gateway.Config) {
+	c.nodes = fixture.StartNodes(t, 3, append(options, fixture.WithKeys(t), fixture.WithRelayAlways, func(cfg *gateway.Config) {
 		host := sim.Network(t).Host(cfg.Node, 2*time.Millisecond)
 		c.hosts, cfg.Env, cfg.RTMP = append(c.hosts, host), &env.Env{Network: host}, rtmpAddress(cfg.Node)
-	})
+	})...)
 	c.Room = fixture.Room{T: t, Node: c.nodes[0]}
 	gatewaytest.Eventually(t, "three voters", func() bool { return len(c.Node.Registry().Status().Voters) == 3 })
 	c.Node.CreateRoom(t, admin, fixture.DemoRoomJSON)

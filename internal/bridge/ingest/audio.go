@@ -1,0 +1,75 @@
+package ingest
+
+import (
+	"context"
+
+	"github.com/sluicemedia/sluice/internal/base/aac"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/frameio"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+// audioInput is what follows from the format of a stream's audio.
+type audioInput struct {
+	format *bridge.Format
+	codec  string     // that viewers get; "" for none
+	aac    aac.Format // zero unless outputs can take the audio unchanged
+}
+
+// inspectAudio takes a new format.
+func (m *media) inspectAudio(f *bridge.Format) {
+	m.input = audioInput{format: f}
+	if isForwarded(f) {
+		m.input.codec = f.Codec
+	} else if _, err := m.cfg.FFmpeg.Path(); err == nil && isConvertible(f) {
+		m.input.codec = frames.Opus
+	}
+	if f.Codec == bridge.AAC && m.keepsOriginal {
+		m.input.aac, _ = aac.Parse(f.Config)
+	}
+	m.needsFFmpeg.Store(m.input.codec == "" && isConvertible(f))
+}
+
+// prepareAudio adds and replaces the audio tracks. The original comes first, so that no output
+// begins with the converted audio.
+func (m *media) prepareAudio() error {
+	switch format := m.input.aac; {
+	case format.Rate == 0, m.video != nil && m.video.codec == frames.VP8: // WebM cannot hold AAC
+		m.original.close()
+		m.original = nil
+	case m.original == nil, m.original.rate != int64(format.Rate), m.original.channels != format.Channels:
+		if err := m.replace(&m.original, frames.AAC, frameio.AACCapability(format)); err != nil {
+			return err
+		}
+	}
+	if m.input.codec == "" {
+		return nil
+	}
+	return m.prepare(&m.audio, m.input.codec)
+}
+
+func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
+	if f.Format != m.input.format {
+		m.inspectAudio(f.Format)
+	}
+	if err := m.prepareAudio(); err != nil {
+		return err
+	}
+	if m.input.codec == "" && m.original == nil || len(f.Data) > maxAudioFrame {
+		m.badAudio.Store(true)
+		return nil
+	}
+	m.advance(f.DTS)
+	if len(f.Data) == 0 {
+		return nil
+	}
+	unchanged := m.original
+	if f.Format.Codec == m.input.codec {
+		unchanged = m.audio
+	} else if m.input.codec != "" {
+		m.convert(ctx, f)
+	}
+	refused := unchanged != nil && unchanged.writeAudio(f.PTS, f.Data) != nil
+	m.badAudio.Store(refused || m.input.codec == "")
+	return nil
+}
