@@ -18,6 +18,8 @@ const (
 	maxHeld, maxHeldBytes = 64, 4 << 20
 	// holdWindow is how long late audio sets the delay, at least.
 	holdWindow = 2 * time.Second
+	// dueStep lets the frames of all streams share wake-ups.
+	dueStep = 5 * time.Millisecond
 )
 
 // smoother undoes the bundling of audio in MPEG-TS, where ffmpeg sends up to 350 ms at once, and
@@ -75,11 +77,14 @@ func (s *smoother) write(f bridge.Frame) {
 		hold = 0
 	}
 	s.account.Add(int64(len(f.Data)))
-	queue <- heldFrame{f, now.Add(min(hold, maxHold))}
+	queue <- heldFrame{f, alignDue(now.Add(min(hold, maxHold)))}
 	for s.held.Load() > maxHeldBytes {
 		<-s.written
 	}
 }
+
+// alignDue rounds a time down to dueStep. Unlike Truncate, it keeps the monotonic clock.
+func alignDue(t time.Time) time.Time { return t.Add(-time.Duration(t.Nanosecond()) % dueStep) }
 
 // close waits for the held frames.
 func (s *smoother) close() {

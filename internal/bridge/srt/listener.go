@@ -24,6 +24,9 @@ import (
 // handshake is not taken for a new request.
 const lingerTime = time.Second
 
+// batchSize is the most datagrams that one system call reads.
+const batchSize = 32
+
 // Config configures a Listener.
 type Config struct {
 	Address string
@@ -89,6 +92,9 @@ func newListener(socket udp.Socket, c Config) (*Listener, error) {
 	}
 	_ = udp.SetBuffers(socket, socketBuffer) // smaller buffers only cost retransmissions
 	conn, err := udp.NewConn(socket)
+	if err == nil {
+		err = conn.Coalesce()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,47 +109,59 @@ func (l *Listener) Addr() net.Addr { return l.socket.LocalAddr() }
 
 // Close ends all connections and closes the port. It may be called again.
 func (l *Listener) Close() error {
+	if !l.endConnections() {
+		return nil
+	}
+	return l.socket.Close() // it waits for receive, which takes the lock
+}
+
+// endConnections reports false if it has been called before.
+func (l *Listener) endConnections() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if isClosed(l.closed) {
-		return nil
+		return false
 	}
 	close(l.closed)
 	for _, r := range l.receivers {
 		r.close()
 	}
-	return l.socket.Close()
+	return true
 }
 
 // Serve calls handle on a new goroutine for each encoder, whose connection ends when handle
 // returns. Serve returns after Close, when all those calls have returned.
 func (l *Listener) Serve(handle func(bridge.Encoder)) {
 	defer l.handlers.Wait()
-	b := make([]byte, udp.MaxDatagram)
-	for {
-		n, from, local, err := l.socket.ReadDatagram(b)
-		if errors.Is(err, net.ErrClosed) {
+	receive := func(b []byte, from netip.AddrPort, local netip.Addr) bool {
+		if e := l.receive(b, from, local); e != nil {
+			l.handlers.Go(func() { e.serve(handle) })
+		}
+		return true
+	}
+	for datagrams := udp.NewReader(l.socket, batchSize); ; {
+		if errors.Is(datagrams.Read(receive), net.ErrClosed) { // another error concerns one datagram
 			return
-		} else if err != nil {
-			continue // it concerns one datagram
-		}
-		p, ok := parsePacket(b[:n])
-		if !ok {
-			continue
-		}
-		if isHandshake(p) {
-			if e := l.handshake(p, from, local); e != nil {
-				l.handlers.Go(func() { e.serve(handle) })
-			}
-			continue
-		}
-		l.mu.Lock()
-		r := l.receivers[socketKey{from, p.Header().DestinationSocketId}]
-		l.mu.Unlock()
-		if r != nil {
-			r.enqueue(p)
 		}
 	}
+}
+
+// receive handles a datagram, and returns the encoder if it is a new request.
+func (l *Listener) receive(b []byte, from netip.AddrPort, local netip.Addr) *encoder {
+	p, ok := parsePacket(b)
+	if !ok {
+		return nil
+	}
+	if isHandshake(p) {
+		return l.handshake(p, from, local)
+	}
+	l.mu.Lock()
+	r := l.receivers[socketKey{from, p.Header().DestinationSocketId}]
+	l.mu.Unlock()
+	if r != nil {
+		r.enqueue(p)
+	}
+	return nil
 }
 
 // handshake responds to a handshake packet, or returns the encoder whose new request it is.

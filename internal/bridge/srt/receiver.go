@@ -13,8 +13,10 @@ import (
 
 const (
 	// queueSize is how many packets may wait before and after the window.
-	queueSize   = 1024
-	ackInterval = 10 * time.Millisecond
+	queueSize = 1024
+	// ackInterval applies while a packet is missing. Otherwise an arrival is acknowledged after
+	// steadyACKInterval, which needs no timer and causes fewer ACKACKs.
+	ackInterval, steadyACKInterval = 10 * time.Millisecond, 50 * time.Millisecond
 	// idleInterval is the time between packets that only keep a connection open.
 	idleInterval   = 250 * time.Millisecond
 	minNAKInterval = 20 * time.Millisecond
@@ -42,6 +44,8 @@ type receiver struct {
 	passphrase string
 	keyLimit   *rate.Limiter
 	latency    time.Duration
+	timer      *time.Timer
+	ticking    bool // the timer is set to ackInterval, because packets wait in the window
 	// clock counts ticks, so that a stall of this process does not use up the latency.
 	clock     time.Duration
 	next      uint32 // the sequence number of window[0]
@@ -95,23 +99,25 @@ func (r *receiver) account(reported *int, size int) {
 // run returns after close, or when the sender has shut down and all its packets are in r.out.
 func (r *receiver) run() {
 	defer close(r.out)
-	ticker := time.NewTicker(ackInterval)
-	defer ticker.Stop()
+	r.timer = time.NewTimer(ackInterval)
+	defer r.timer.Stop()
 	for {
 		select {
 		case <-r.closed:
 			return
-		case <-ticker.C:
+		case <-r.timer.C:
 			r.clock += ackInterval
 			r.deliver()
-			r.acknowledge()
 			r.repeatNAK()
-			r.account(&r.reported, connectionSize+(len(r.in)+len(r.window)+len(r.out))*packetSize)
+			r.update()
 		case p := <-r.in:
 			switch h := p.Header(); {
 			case !h.IsControlPacket:
 				r.insert(p)
 				r.deliver()
+				if !r.ticking && (len(r.window) > 0 || r.sinceACK() >= steadyACKInterval) {
+					r.update()
+				}
 			case h.ControlType == packet.CTRLTYPE_ACKACK:
 				r.measureRTT(h.TypeSpecific)
 			case h.ControlType == packet.CTRLTYPE_USER && h.SubType == packet.EXTTYPE_KMREQ:
@@ -123,6 +129,20 @@ func (r *receiver) run() {
 		}
 	}
 }
+
+// update acknowledges, reports the memory, and sets the timer.
+func (r *receiver) update() {
+	r.acknowledge()
+	r.account(&r.reported, connectionSize+(len(r.in)+len(r.window)+len(r.out))*packetSize)
+	r.ticking = len(r.window) > 0
+	if r.ticking {
+		r.timer.Reset(ackInterval)
+	} else {
+		r.timer.Reset(2 * steadyACKInterval)
+	}
+}
+
+func (r *receiver) sinceACK() time.Duration { return time.Since(r.ackTimes[r.ackNumber%ackHistory]) }
 
 func (r *receiver) insert(p packet.Packet) {
 	h := p.Header()
@@ -137,6 +157,11 @@ func (r *receiver) insert(p packet.Packet) {
 	}
 	if i >= windowSize { // the sender has given up on the window
 		r.next, r.window, i = h.PacketSequenceNumber.Val(), nil, 0
+	}
+	if i == 0 && len(r.window) == 0 && len(r.out) < cap(r.out) { // the usual case needs no slot
+		r.out <- p
+		r.next++
+		return
 	}
 	if i > len(r.window) {
 		r.sendNAK([]circular.Number{sequence(r.next + uint32(len(r.window))), h.PacketSequenceNumber.Dec()})
@@ -173,7 +198,7 @@ func (r *receiver) flush() {
 }
 
 func (r *receiver) acknowledge() {
-	if !r.needsACK && time.Since(r.ackTimes[r.ackNumber%ackHistory]) < idleInterval {
+	if !r.needsACK && r.sinceACK() < idleInterval {
 		return
 	}
 	r.needsACK = false
