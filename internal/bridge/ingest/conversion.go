@@ -24,7 +24,8 @@ type conversion struct {
 	target  atomic.Pointer[track] // where its packets go
 	stop    func()
 
-	checked, wanted time.Time // when the demand was last checked, and found
+	checked, wanted time.Time     // when the demand was last checked, and found
+	ended           time.Duration // the time of the last packet of the previous converter
 }
 
 // convert passes a frame to the converter, which it starts or stops as necessary. The original
@@ -43,7 +44,7 @@ func (m *media) convert(ctx context.Context, f bridge.Frame) {
 			return
 		}
 		if !since.IsZero() {
-			replay(m.original, since, f, c.write)
+			m.replay(since, f, c.write)
 		}
 	}
 	c.write(f)
@@ -67,8 +68,9 @@ func (m *media) demand(running bool) (wanted bool, since time.Time) {
 }
 
 // replay passes on the frames that the original has had since a time, and before the frame next.
-// Those of a mute are not among them.
-func replay(original *track, since time.Time, next bridge.Frame, write func(bridge.Frame)) {
+// It leaves out those of a mute, and those that have been converted.
+func (m *media) replay(since time.Time, next bridge.Frame, write func(bridge.Frame)) {
+	original := m.original
 	after := original.track.Before(since)
 	if after == 0 {
 		return
@@ -76,7 +78,9 @@ func replay(original *track, since time.Time, next bridge.Frame, write func(brid
 	end := uint32(rtptime.NearestTicks(next.PTS, original.rate))
 	for p := original.track.Packet(after + 1); p != nil; p = original.track.Packet(p.Seq + 1) {
 		at := next.PTS - rtptime.Duration(int64(int32(end-p.Timestamp)), original.rate)
-		write(bridge.Frame{Format: next.Format, PTS: at, DTS: at, Data: p.Payload})
+		if at > m.conversion.ended+opusDuration+opusDelay {
+			write(bridge.Frame{Format: next.Format, PTS: at, DTS: at, Data: p.Payload})
+		}
 	}
 }
 
@@ -115,6 +119,7 @@ func (m *media) startConverter(ctx context.Context, skipsBacklog bool) *converte
 func (m *media) stopConverter() {
 	if c := m.conversion.current.Swap(nil); c != nil {
 		m.conversion.stop()
+		m.conversion.ended = time.Duration(c.emitted.Load())
 		c.account.Close()
 		m.names.releaseConverter(m.name())
 	}

@@ -80,7 +80,7 @@ func chooseTrack(sections []*sdpSection, kind string, aggregate *base.URL) (firs
 		if m.kind != kind || u == nil {
 			continue
 		}
-		for _, format := range m.formats[:min(len(m.formats), maxFormats)] {
+		for _, format := range m.formats {
 			payloadType, _ := strconv.ParseUint(format, 10, 7) // the packets correct a wrong one
 			t := newTrack(u, m, uint8(payloadType))
 			if isSupported(t.depacketizer) {

@@ -1,6 +1,12 @@
 package rtsp
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
+
+// maxAttributes is how many attributes of a section are read.
+const maxAttributes = 256
 
 // sdpSection is the session level of an SDP, or one of its media descriptions.
 type sdpSection struct {
@@ -17,11 +23,13 @@ func parseSDP(text string) (session *sdpSection, media []*sdpSection) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' || r == 0 }) {
 		switch key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) {
 		case "a":
-			current.attributes = append(current.attributes, strings.TrimSpace(value))
+			if len(current.attributes) < maxAttributes {
+				current.attributes = append(current.attributes, strings.TrimSpace(value))
+			}
 		case "m":
 			current = &sdpSection{}
 			if fields := strings.Fields(value); len(fields) > 3 { // kind, port, protocol, formats
-				current.kind, current.formats = strings.ToLower(fields[0]), fields[3:]
+				current.kind, current.formats = strings.ToLower(fields[0]), slices.Clone(fields[3:min(len(fields), 3+maxFormats)])
 				media = append(media, current)
 			}
 		}

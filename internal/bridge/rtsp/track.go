@@ -11,6 +11,9 @@ import (
 // may be comfort noise or metadata.
 const audioTypeRun = 5
 
+// maxTypeChanges limits the work that a server can cause, because each change reads the SDP again.
+const maxTypeChanges = 256
+
 // track is one RTP stream. Where its packets contradict the SDP, it goes by the packets.
 type track struct {
 	encoding
@@ -27,6 +30,7 @@ type track struct {
 	announcedType uint8
 	confirmed     bool // a packet has had announcedType
 	hasFrames     bool
+	typeChanges   int
 	otherType     uint8 // of the last packets that were not used
 	otherRun      int   // their number
 }
@@ -48,6 +52,7 @@ func (t *track) use(e encoding, d depacketizer) {
 // have a gap only after a loss.
 func (t *track) receive(p *rtp.Packet, now time.Time, use func(*rtp.Packet)) {
 	if t.changesType(p.PayloadType) {
+		t.typeChanges++
 		t.adoptType(p.PayloadType)
 	}
 	if p.PayloadType != t.payloadType {
@@ -66,7 +71,7 @@ func (t *track) receive(p *rtp.Packet, now time.Time, use func(*rtp.Packet)) {
 // changesType reports whether the media seems to have the payload type of a new packet.
 func (t *track) changesType(to uint8) bool {
 	switch {
-	case to == t.payloadType, t.confirmed:
+	case to == t.payloadType, t.confirmed, t.typeChanges == maxTypeChanges:
 		return false
 	case to == t.announcedType:
 		return true
