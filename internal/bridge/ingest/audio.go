@@ -14,6 +14,7 @@ type audioInput struct {
 	format *bridge.Format
 	codec  string     // that viewers get; "" for none
 	aac    aac.Format // zero unless outputs can take the audio unchanged
+	clock  sampleClock
 }
 
 // inspectAudio takes a new format.
@@ -63,6 +64,7 @@ func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 	if len(f.Data) == 0 {
 		return nil
 	}
+	f.PTS = m.input.clock.place(f.PTS, f.Duration())
 	unchanged := m.original
 	if f.Format.Codec == m.input.codec {
 		unchanged = m.audio

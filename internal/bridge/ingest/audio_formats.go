@@ -30,10 +30,8 @@ func isConvertible(f *bridge.Format) bool {
 		return f.Rate > 0
 	case bridge.L16, frames.PCMU, frames.PCMA:
 		return f.Rate > 0 && f.Rate <= maxSampleRate && f.Channels <= maxChannels
-	case bridge.G726 + "16", bridge.G726 + "24", bridge.G726 + "32", bridge.G726 + "40":
-		return f.Rate == 8000 && f.Channels == 1
 	}
-	return false
+	return bridge.G726Bits(f.Codec) > 0 && f.Rate == 8000 && f.Channels == 1
 }
 
 // converterTrack describes the results of converterData.

@@ -23,7 +23,6 @@ type track struct {
 	packets  *frameio.Source
 	track    *sfu.Track
 	next     int64 // the timestamp that continues the audio
-	strays   int   // frames in a row that were after next or, if negative, before it
 	awaited  bool  // see awaitRecorders
 }
 
@@ -48,9 +47,12 @@ func (t *track) write(pts time.Duration, data []byte) error {
 	return t.packets.WriteFrame(uint32(rtptime.NearestTicks(pts, t.rate)), data)
 }
 
-// writeAudio sends Opus and AAC as they are, and G.711 and G.722 in packets of at most 20 ms.
+// writeAudio sends Opus and AAC as they are, and G.711 and G.722 in packets of at most 20 ms. It
+// evens out rounded times, which receivers would take for gaps.
 func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
-	t.follow(pts)
+	if (pts - rtptime.Duration(t.next, t.rate)).Abs() > audioTolerance {
+		t.next = rtptime.NearestTicks(pts, t.rate)
+	}
 	switch t.codec {
 	case frames.Opus:
 		err = t.packets.WriteFrame(uint32(t.next), data)
@@ -65,26 +67,6 @@ func (t *track) writeAudio(pts time.Duration, data []byte) (err error) {
 		}
 	}
 	return err
-}
-
-// follow sets the timestamp of the next audio. It evens out rounded or jittery times, which
-// receivers would take for gaps. Outputs can only drop or add whole frames of AAC, so there a
-// small deviation has to last.
-func (t *track) follow(pts time.Duration) {
-	const tolerance, maxJitter, maxStrays = 15 * time.Millisecond, 80 * time.Millisecond, 8
-	deviation := pts - rtptime.Duration(t.next, t.rate)
-	switch {
-	case deviation > tolerance:
-		t.strays = max(t.strays, 0) + 1
-	case deviation < -tolerance:
-		t.strays = min(t.strays, 0) - 1
-	default:
-		t.strays = 0
-		return
-	}
-	if t.codec != frames.AAC || deviation.Abs() > maxJitter || max(t.strays, -t.strays) > maxStrays {
-		t.next, t.strays = rtptime.NearestTicks(pts, t.rate), 0
-	}
 }
 
 // report ties the track to the stream's clock, which shows at now. t may be nil.

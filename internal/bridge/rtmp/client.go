@@ -41,7 +41,7 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 	}
 	c, err := connect(ctx, d, to, "")
 	for range loginSteps {
-		demand, ok := errors.AsType[*loginDemand](err)
+		demand, ok := errors.AsType[*loginNeededError](err)
 		if !ok || to.URL.User == nil {
 			break
 		}

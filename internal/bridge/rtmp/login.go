@@ -17,14 +17,14 @@ import (
 // is rejected with a challenge, and the next responds to that.
 const loginSteps = 2
 
-// loginDemand is a rejection that asks for the next step of a login.
-type loginDemand struct {
+// loginNeededError is a rejection that asks for the next step of a login.
+type loginNeededError struct {
 	challenge map[string]string // nil until the client has named its user
 }
 
-func (*loginDemand) Error() string { return "the server needs a user and a password in the URL" }
+func (*loginNeededError) Error() string { return "the server needs a user and a password in the URL" }
 
-func (*loginDemand) Unwrap() error { return bridge.ErrUnauthorized }
+func (*loginNeededError) Unwrap() error { return bridge.ErrUnauthorized }
 
 // loginError returns the error for the description of a rejection, or nil if it is not about a login.
 func loginError(description string) error {
@@ -40,15 +40,15 @@ func loginError(description string) error {
 	case !strings.Contains(description, "authmod=adobe"):
 		return fmt.Errorf("%w: it needs another kind of login than authmod=adobe", bridge.ErrUnauthorized)
 	case values["reason"] == "":
-		return &loginDemand{}
+		return &loginNeededError{}
 	case values["reason"] == "needauth":
-		return &loginDemand{challenge: values}
+		return &loginNeededError{challenge: values}
 	}
 	return fmt.Errorf("%w: the user or password in the URL is wrong", bridge.ErrUnauthorized)
 }
 
 // respond returns the query for the next connection.
-func (d *loginDemand) respond(user *url.Userinfo) string {
+func (d *loginNeededError) respond(user *url.Userinfo) string {
 	query := "?authmod=adobe&user=" + user.Username()
 	if d.challenge == nil {
 		return query

@@ -86,6 +86,12 @@ func (a *aac) push(p *rtp.Packet, emit emitter) {
 	if len(p.Payload) < 2 {
 		return
 	}
+	if adts := new(mpeg4audio.ADTSPackets); p.Payload[0] == 0xff && adts.Unmarshal(p.Payload) == nil { // without AU headers
+		for i, frame := range *adts {
+			emit(p.Timestamp+uint32(i)*a.ticks, bridge.Frame{Format: a.format, Data: frame.AU})
+		}
+		return
+	}
 	headerBits, b := int(binary.BigEndian.Uint16(p.Payload)), p.Payload[2:]
 	if headerBits > 8*len(b) {
 		return

@@ -138,7 +138,7 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 	t.depacketizer.push(p, func(timestamp uint32, f bridge.Frame) {
 		decoded = true
 		t.hasFrames = true
-		t.clock.probeRate(timestamp, durationOf(f))
+		t.clock.probeRate(timestamp, f.Duration())
 		f.PTS = t.clock.at(timestamp)
 		f.DTS = f.PTS
 		r.awaitsVideo = r.awaitsVideo && !t.video && now.Sub(r.clocks.start) < videoTimeout

@@ -3,14 +3,10 @@ package rtsp
 import (
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/pion/rtp"
 
-	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 // repacked is like wholePackets for samples that need another layout.
@@ -50,15 +46,12 @@ func narrowL24(in []byte) []byte {
 	return out
 }
 
-// g726Bits holds the bits of a sample.
-var g726Bits = map[string]int{"G726-16": 2, "G726-24": 3, "G726-32": 4, "G726-40": 5}
-
 // newG726 returns nil for an unknown variant. Samples begin at the lowest bit, unless the name has
 // the prefix AAL2 (RFC 3551 section 4.5.4).
 func newG726(e encoding) depacketizer {
 	name, highestFirst := strings.CutPrefix(e.name, "AAL2-")
 	format := &bridge.Format{Codec: name, Rate: e.rate, Channels: e.channels}
-	bits := g726Bits[name]
+	bits := bridge.G726Bits(name)
 	switch {
 	case bits == 0:
 		return nil
@@ -76,25 +69,4 @@ func reversePacking(in []byte, bits int) []byte {
 		out[to/8] |= (in[from/8] >> (from % 8) & 1) << (7 - to%8)
 	}
 	return out
-}
-
-// durationOf returns how long a frame of audio lasts, or 0 if its size does not tell.
-func durationOf(f bridge.Frame) time.Duration {
-	samples := len(f.Data) / max(1, f.Format.Channels)
-	switch f.Format.Codec {
-	case frames.PCMU, frames.PCMA:
-	case frames.G722:
-		samples *= 2
-	case bridge.L16:
-		samples /= 2
-	case bridge.AAC:
-		samples = mpeg4audio.SamplesPerAccessUnit
-	default:
-		bits, known := g726Bits[f.Format.Codec]
-		if !known {
-			return 0
-		}
-		samples = 8 * samples / bits
-	}
-	return rtptime.Duration(int64(samples), int64(max(1, f.Format.Rate)))
 }

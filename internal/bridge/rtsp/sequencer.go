@@ -1,6 +1,7 @@
 package rtsp
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,6 +13,8 @@ const (
 	maxHold, maxHeld = 100 * time.Millisecond, 64
 	// maxLate is how many numbers a packet may be behind. Beyond that, the sender has restarted them.
 	maxLate = 256
+	// maxGaps is how many packets in a row may follow a loss. Beyond that, the numbers mean nothing.
+	maxGaps = 8
 )
 
 // sequencer orders the packets of a track, and tells losses from flaws in their numbers. Over
@@ -22,8 +25,8 @@ type sequencer struct {
 	started  bool
 	last     rtp.Header // of the last packet that was passed on
 	skipped  int16      // the numbers after it that packets of other types or tracks have had
-	interval uint32     // the last step of the timestamps
-	erratic  bool       // the numbers have had a gap although no frame was missing
+	interval int32      // the last step of the timestamps that had no gap
+	gaps     int        // packets in a row that followed a gap
 	reuses   bool       // a packet has had a number that was taken for skipped
 	number   uint16     // the last one that was given out
 
@@ -46,7 +49,7 @@ func (s *sequencer) skip(p *rtp.Packet) {
 // push passes the packets that are ready to use, with new numbers.
 func (s *sequencer) push(p *rtp.Packet, now time.Time, use func(*rtp.Packet)) {
 	switch step := int16(p.SequenceNumber - s.last.SequenceNumber); {
-	case !s.lossy, !s.started, step < -maxLate:
+	case !s.lossy, !s.started, p.SSRC != s.last.SSRC, step < -maxLate:
 		s.held = nil
 		s.pass(p, use)
 		return
@@ -74,19 +77,27 @@ func (s *sequencer) isNext(p *rtp.Packet) bool {
 }
 
 func (s *sequencer) pass(p *rtp.Packet, use func(*rtp.Packet)) {
-	gap, step := s.started && s.missing(p) > 0, p.Timestamp-s.last.Timestamp
-	if s.started && step != 0 {
-		s.erratic = s.erratic || gap && !s.lossy && s.last.Marker && step <= s.interval+s.interval/2
-		s.interval = step
-	}
+	lost := s.started && s.followsLoss(p)
 	s.reuses = s.reuses || s.skipped > 0 && s.missing(p) < 0
 	s.started, s.last, s.skipped = true, p.Header, 0
 	s.number++
-	if gap && !s.erratic {
+	if lost {
 		s.number++
 	}
 	p.SequenceNumber = s.number
 	use(p)
+}
+
+// followsLoss reports whether packets are missing before the next one.
+func (s *sequencer) followsLoss(p *rtp.Packet) bool {
+	step := int32(p.Timestamp - s.last.Timestamp)
+	if s.missing(p) <= 0 {
+		s.gaps, s.interval = 0, cmp.Or(step, s.interval)
+		return false
+	}
+	s.gaps++
+	isNextFrame := s.last.Marker && step > s.interval/2 && step < s.interval+s.interval/2
+	return s.lossy || !isNextFrame && s.gaps <= maxGaps
 }
 
 // size returns the bytes of the packets that wait.

@@ -18,6 +18,9 @@ const (
 	// maxLead is how far a track may be ahead for its arrivals to mean anything. From 15 s on, the
 	// node itself delays them.
 	maxLead = 14 * time.Second
+	// Without sender reports, the tracks are aligned after alignAfter seconds if their lags differ by
+	// more than B-frames explain.
+	alignAfter, toleratedStart = 2, 150 * time.Millisecond
 	// toleratedLag is the least change of a lag that a steered clock follows.
 	toleratedLag = 10 * time.Millisecond
 )
@@ -32,7 +35,8 @@ type synchronizer struct {
 	start        time.Time
 	seconds      int           // that have had packets
 	nextSecond   time.Duration // when the current one ends
-	compared     bool          // reports of both tracks have been used
+	aligned      bool          // reports of both tracks have been used
+	compared     bool          // by followReports
 }
 
 func newSynchronizer(tracks []*track) *synchronizer {
@@ -57,6 +61,7 @@ func (s *synchronizer) advance(c *clock, timestamp uint32, now time.Time) {
 		c.start(timestamp, arrived)
 		if skew, ok := c.skew(s.other(c)); ok && skew.Abs() < maxStartSkew {
 			c.offset += skew
+			s.aligned = true
 		}
 	}
 	if arrived >= s.nextSecond {
@@ -85,6 +90,9 @@ func (s *synchronizer) endSecond() {
 	s.seconds++
 	s.video.drift.endSecond(s.seconds)
 	s.audio.drift.endSecond(s.seconds)
+	if s.seconds == alignAfter && !s.aligned {
+		s.alignByArrivals()
+	}
 	s.correctSpeed(s.video)
 	s.correctSpeed(s.audio)
 	follower, leader := s.roles()
@@ -93,6 +101,14 @@ func (s *synchronizer) endSecond() {
 		follower.drift.wanted = leader.drift.lag - leader.goal + follower.drift.apart
 	}
 	steer(follower)
+}
+
+// alignByArrivals corrects the start of a track whose first packet was the oldest of a burst.
+func (s *synchronizer) alignByArrivals() {
+	video, audio := &s.video.drift, &s.audio.drift
+	if skew := video.lag - audio.lag; video.active && audio.active && skew.Abs() > toleratedStart && skew.Abs() < maxSkew {
+		s.video.goal = skew
+	}
 }
 
 // correctSpeed scales a clock that does not follow real time.
@@ -143,5 +159,5 @@ func (s *synchronizer) followReports() {
 	case !s.compared, skew.Abs() > toleratedSkew:
 		c.goal += skew
 	}
-	s.compared = true
+	s.aligned, s.compared = true, true
 }

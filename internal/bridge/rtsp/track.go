@@ -71,9 +71,9 @@ func (t *track) receive(p *rtp.Packet, now time.Time, use func(*rtp.Packet)) {
 // changesType reports whether the media seems to have the payload type of a new packet.
 func (t *track) changesType(to uint8) bool {
 	switch {
-	case to == t.payloadType, t.confirmed, t.typeChanges == maxTypeChanges:
+	case to == t.payloadType, t.confirmed && t.video, t.typeChanges == maxTypeChanges:
 		return false
-	case to == t.announcedType:
+	case to == t.announcedType && !t.confirmed:
 		return true
 	case t.video: // other data yields no frame
 		return !t.hasFrames
@@ -88,7 +88,7 @@ func (t *track) changesType(to uint8) bool {
 func (t *track) adoptType(payloadType uint8) {
 	const firstUnassigned = 35 // RFC 3551 section 6
 	e, known := parseEncoding(t.section, payloadType)
-	if !known && payloadType >= firstUnassigned {
+	if !known && !t.confirmed && payloadType >= firstUnassigned {
 		e = t.encoding
 	}
 	if d := newDepacketizer(e); isSupported(d) {

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
 
@@ -21,6 +22,8 @@ const (
 	// socketBuffer is the bytes that the kernel may queue for a track. A keyframe arrives at once.
 	socketBuffer = 1 << 20
 	portAttempts = 20
+	// reportInterval is the time between receiver reports. Some cameras stop after 10 s without one.
+	reportInterval = 4 * time.Second
 )
 
 var errNoDatagrams = fmt.Errorf("the server refuses TCP, and no media arrives over UDP, which a firewall or NAT may block: %w", os.ErrDeadlineExceeded)
@@ -34,6 +37,10 @@ type datagrams struct {
 	incoming      chan incoming
 	closed        chan struct{}
 	reading       sync.WaitGroup
+
+	targets  map[int]netip.AddrPort // the server's ports that the node may reach, by channel
+	reported time.Time
+	hasMedia bool
 }
 
 type incoming struct {
@@ -44,7 +51,7 @@ type incoming struct {
 func newDatagrams(d bridge.Dialer, control net.Conn) *datagrams {
 	return &datagrams{
 		dialer: d, local: addressOf(control.LocalAddr()).Addr(), server: addressOf(control.RemoteAddr()).Addr(),
-		incoming: make(chan incoming), closed: make(chan struct{}),
+		incoming: make(chan incoming), closed: make(chan struct{}), targets: map[int]netip.AddrPort{},
 	}
 }
 
@@ -81,11 +88,22 @@ func (d *datagrams) listen() (port uint16, err error) {
 // openPath sends an empty packet from both sockets of a track, so that a NAT or firewall lets the
 // server's packets in. It skips ports that the node may not reach.
 func (d *datagrams) openPath(ctx context.Context, channel int, serverPort uint16) {
-	emptyRTP, emptyReport := []byte{0x80, 11: 0}, []byte{0x80, 201, 0, 1, 7: 0}
-	for i, packet := range [][]byte{emptyRTP, emptyReport} {
+	for i := range 2 {
 		if to, err := d.dialer.Resolve(ctx, netip.AddrPortFrom(d.server, serverPort+uint16(i)).String()); err == nil {
-			_, _ = d.sockets[channel+i].WriteToUDPAddrPort(packet, to) // most paths need none
+			d.targets[channel+i] = to
+			d.sendEmpty(channel + i)
 		}
+	}
+}
+
+// sendEmpty sends RTP without a payload or, on a channel of RTCP, a receiver report without blocks.
+func (d *datagrams) sendEmpty(channel int) {
+	packet := []byte{0x80, 11: 0}
+	if channel%2 == 1 {
+		packet = []byte{0x80, 201, 0, 1, 7: 0}
+	}
+	if to, ok := d.targets[channel]; ok {
+		_, _ = d.sockets[channel].WriteToUDPAddrPort(packet, to) // most servers need none
 	}
 }
 
@@ -134,8 +152,16 @@ func (d *datagrams) forward(read func() (any, error)) {
 func (d *datagrams) receive() (any, error) {
 	select {
 	case in := <-d.incoming:
-		if errors.Is(in.err, os.ErrDeadlineExceeded) {
+		if errors.Is(in.err, os.ErrDeadlineExceeded) && !d.hasMedia {
 			return nil, errNoDatagrams
+		}
+		_, isPacket := in.message.(*base.InterleavedFrame)
+		d.hasMedia = d.hasMedia || isPacket
+		if time.Since(d.reported) >= reportInterval {
+			d.reported = time.Now()
+			for channel := 1; channel < len(d.sockets); channel += 2 {
+				d.sendEmpty(channel)
+			}
 		}
 		return in.message, in.err
 	case <-d.closed:

@@ -53,6 +53,6 @@ func Harmless() []Quirk {
 
 // Combine returns about a third of the harmless quirks.
 func Combine(seed uint64) []Quirk {
-	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // it must be repeatable
+	random := rand.New(rand.NewPCG(seed, 0))
 	return slices.DeleteFunc(Harmless(), func(Quirk) bool { return random.IntN(3) > 0 })
 }

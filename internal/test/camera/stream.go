@@ -31,7 +31,7 @@ type stream struct {
 }
 
 func (s *stream) run(ctx context.Context) {
-	began, random := time.Now(), rand.New(rand.NewPCG(1, 1)) //nolint:gosec // it must be repeatable
+	began, random := time.Now(), rand.New(rand.NewPCG(1, 1))
 	s.sequences = [2]uint16{65400, 7000}
 	var sent [2]int
 	var nextReport time.Duration

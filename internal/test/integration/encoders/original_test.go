@@ -205,8 +205,10 @@ func TestCutsAndMutesKeepTheFormat(t *testing.T) {
 		var directing sync.WaitGroup
 		directing.Go(func() {
 			for _, step := range [][3]string{
-				{"", admin, `{"program_audio":"guest"}`}, {"", admin, `{"program_audio":null}`},
-				{"/publications/main", "moderate-key", `{"muted":{"audio":true}}`}, {"/publications/main", "moderate-key", `{"muted":{"audio":false}}`},
+				{"", admin, `{"program_audio":"guest"}`},
+				{"", admin, `{"program_audio":null}`},
+				{"/publications/main", "moderate-key", `{"muted":{"audio":true}}`},
+				{"/publications/main", "moderate-key", `{"muted":{"audio":false}}`},
 			} {
 				time.Sleep(4 * time.Second)
 				r.Call("", "PATCH", "/v1/rooms/demo"+step[0], step[1], step[2])
