@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"os"
 	"runtime"
 	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
@@ -45,9 +47,22 @@ func openBolt(path string, d durability) (*bbolt.DB, error) {
 	return db, nil
 }
 
-// openReadOnly opens a file with a shared lock and reads only its meta pages.
-func openReadOnly(path string) (*bbolt.DB, error) {
-	return tryOpen(path, &bbolt.Options{Timeout: time.Nanosecond, ReadOnly: true})
+// withSharedLock validates the meta pages of a file, and keeps writers out while fn runs.
+func withSharedLock(path string, fn func(*os.File) error) error {
+	var file *os.File
+	db, err := tryOpen(path, &bbolt.Options{
+		Timeout: time.Nanosecond, ReadOnly: true,
+		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			file, err = os.OpenFile(name, flag, mode)
+			return file, err
+		},
+	})
+	if err != nil {
+		return err
+	}
+	err = fn(file)
+	boltfile.Unlock(file) // bbolt unlocks only files that it writes
+	return errors.Join(err, db.Close())
 }
 
 func tryOpen(path string, o *bbolt.Options) (*bbolt.DB, error) {

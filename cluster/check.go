@@ -25,11 +25,7 @@ func openChecked(path string) (*bbolt.DB, error) {
 			return nil, fmt.Errorf("%w: %s is missing or empty, but the registry was used before; move %s away, then restore a backup or start empty", ErrDamaged, path, dir)
 		}
 	case err == nil:
-		reader, err := openReadOnly(path)
-		if err != nil {
-			return nil, err
-		}
-		if err := errors.Join(checkPages(path), reader.Close()); err != nil {
+		if err := withSharedLock(path, checkFile); err != nil {
 			return nil, err
 		}
 	}

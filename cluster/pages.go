@@ -47,12 +47,17 @@ func checkPages(path string) error {
 	if err != nil {
 		return err
 	}
+	return errors.Join(checkFile(f), f.Close())
+}
+
+// checkFile is checkPages for an open file.
+func checkFile(f *os.File) error {
 	info, err := f.Stat()
 	if err == nil && info.Size() > 0 { // an empty file is a new database
 		err = checkReader(f, info.Size())
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", ErrDamaged, f.Name(), err)
 	}
 	return nil
 }

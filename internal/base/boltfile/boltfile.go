@@ -53,6 +53,7 @@ func open(path string, lockTimeout time.Duration, openFile func(string, int, os.
 		return classifyOpenError(err)
 	})
 	if err != nil && handle != nil {
+		Unlock(handle)
 		_ = handle.Close() // bbolt leaves it open when it panics
 	}
 	return db, err
