@@ -24,7 +24,7 @@ func newClient(c *Config) *client {
 		Timeout: c.JoinTimeout,
 		Transport: &http.Transport{
 			MaxIdleConnsPerHost: c.Parallel,
-			IdleConnTimeout:     time.Minute,
+			IdleConnTimeout:     30 * time.Second,                            // before a node closes, so that no offer races with that
 			TLSClientConfig:     &tls.Config{InsecureSkipVerify: c.Insecure}, //nolint:gosec // G402: opt-in, for servers with a self-signed certificate
 		},
 	}}

@@ -99,6 +99,7 @@ func (t *Target) newClient() *http.Client {
 			TLSClientConfig:     &tls.Config{InsecureSkipVerify: t.Insecure}, //nolint:gosec // opt-in through Target.Insecure
 			ForceAttemptHTTP2:   true,
 			MaxIdleConnsPerHost: 4,
+			IdleConnTimeout:     30 * time.Second, // before most servers close, so that no request races with that
 			DisableCompression:  true,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 )
 
 // Dial opens a TCP connection on the test's network.
@@ -17,7 +18,8 @@ func Dial(t testing.TB, address string) (net.Conn, error) {
 // closed when the test ends.
 func Transport(t testing.TB) *http.Transport {
 	t.Helper()
-	transport := &http.Transport{}
+	// A node closes them after a minute, which would race with a request at that very time.
+	transport := &http.Transport{IdleConnTimeout: 30 * time.Second}
 	if w := worldOf(t); w != nil {
 		transport.DialContext = w.clients.DialContext
 	}
