@@ -20,7 +20,8 @@ const (
 	lateRequest = shortRetention / 3
 	// longRetentionHold is how long longRetention outlasts its last reason.
 	longRetentionHold = 30 * time.Second
-	// expiryInterval is the shortest time between two searches for old packets.
+	// expiryInterval is the shortest time between two searches for old packets, except at a
+	// keyframe of a track without outputs.
 	expiryInterval = 100 * time.Millisecond
 )
 
@@ -36,6 +37,8 @@ type retention struct {
 	// Guarded by the track's lock.
 	nextExpiry time.Time
 	longUntil  time.Time
+	lastOutput time.Time // when the track last had one
+	earlierKey time.Time // the arrival of the keyframe before that of the cache
 }
 
 // requested records a viewer's request for p, which is nil if it has expired.
@@ -52,7 +55,7 @@ func hasFeed(t *Track) bool { return t.retention.feeds.Load() > 0 }
 // must be held.
 func (t *Track) expire(now time.Time) {
 	r := &t.retention
-	if now.Before(r.nextExpiry) {
+	if now.Before(r.nextExpiry) && (len(t.outs) > 0 || t.cache.keyframe() == r.keyframe.Load()) {
 		return
 	}
 	r.nextExpiry = now.Add(expiryInterval)
@@ -72,9 +75,17 @@ func (t *Track) expire(now time.Time) {
 	keep := t.newest
 	if t.kind == video {
 		key := t.cache.keyframe()
-		r.keyframe.Store(key)
+		if earlier := r.keyframe.Swap(key); earlier != nil && earlier != key {
+			r.earlierKey = earlier.Arrived
+		}
+		if len(t.outs) > 0 {
+			r.lastOutput = now
+		}
 		if key != nil {
 			keep = key.Seq
+			if t.needsOnlyCache(cutoff, now) {
+				cutoff = now
+			}
 		}
 	} else {
 		for _, other := range running {
@@ -84,4 +95,11 @@ func (t *Track) expire(now time.Time) {
 		}
 	}
 	t.ring.expire(t.newest, keep, cutoff)
+}
+
+// needsOnlyCache reports whether the video between cutoff and the cache is of no use: no output
+// can start there without a keyframe, nobody can request it again, and no repair of it is awaited.
+func (t *Track) needsOnlyCache(cutoff, now time.Time) bool {
+	r := &t.retention
+	return r.earlierKey.Before(cutoff) && r.lastOutput.Before(cutoff) && !now.Before(r.longUntil) && !t.recv.losses.nackEnabled
 }

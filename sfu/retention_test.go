@@ -247,3 +247,26 @@ func TestRetentionForChangeOfLayer(t *testing.T) {
 		}
 	})
 }
+
+func TestUnwatchedVideoIsKeptFromAKeyframe(t *testing.T) {
+	for name, test := range map[string]struct {
+		keyInterval int
+		prepare     func(*Track)
+		want        time.Duration
+	}{
+		"unwatched":             {60, func(*Track) {}, 300 * time.Millisecond},
+		"earlier keyframe":      {30, func(*Track) {}, 1300 * time.Millisecond},
+		"a viewer has left":     {60, func(t *Track) { t.retention.lastOutput = time.Now() }, shortRetention},
+		"the publisher repairs": {60, func(t *Track) { t.recv.losses.nackEnabled = true }, shortRetention},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newTestCamera(t, 2, test.keyInterval)
+				c.run(6 * time.Second)
+				test.prepare(c.video)
+				c.run(300 * time.Millisecond)
+				wantRetention(t, c.video, test.want)
+			})
+		})
+	}
+}

@@ -73,6 +73,12 @@ type Diagnoser interface {
 	LacksKeyframe() bool
 }
 
+// Batcher is implemented by a Reader that can save wake-ups by returning its frames late.
+type Batcher interface {
+	// Batch lets frames wait until d has passed. It is called after Read, by the same goroutine.
+	Batch(d time.Duration)
+}
+
 // KeyframeRequester is implemented by a Reader whose peer sends keyframes on request.
 type KeyframeRequester interface {
 	// RequestKeyframe does not block.

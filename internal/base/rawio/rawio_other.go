@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"time"
 )
 
 // Reader returns c.
@@ -13,3 +14,6 @@ func Reader(c net.Conn) io.Reader { return c }
 
 // Pipe returns f.
 func Pipe(f *os.File) io.ReadWriteCloser { return f }
+
+// Batcher returns a function that does nothing.
+func Batcher(net.Conn) func(time.Duration) { return func(time.Duration) {} }

@@ -77,14 +77,11 @@ func (s *smoother) write(f bridge.Frame) {
 		hold = 0
 	}
 	s.account.Add(int64(len(f.Data)))
-	queue <- heldFrame{f, alignDue(now.Add(min(hold, maxHold)))}
+	queue <- heldFrame{f, align(now.Add(min(hold, maxHold)), dueStep)}
 	for s.held.Load() > maxHeldBytes {
 		<-s.written
 	}
 }
-
-// alignDue rounds a time down to dueStep. Unlike Truncate, it keeps the monotonic clock.
-func alignDue(t time.Time) time.Time { return t.Add(-time.Duration(t.Nanosecond()) % dueStep) }
 
 // close waits for the held frames.
 func (s *smoother) close() {

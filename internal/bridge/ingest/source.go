@@ -52,7 +52,8 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	var readErr error
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
-		readErr = copyFrames(ctx, metered, labels.Protocol, func(f bridge.Frame) { p.write(ctx, f) }, log)
+		write := batchUnwatched(r, p.media.isUnwatched, func(f bridge.Frame) { p.write(ctx, f) })
+		readErr = copyFrames(ctx, metered, labels.Protocol, write, log)
 		p.finish(causeOf(readErr))
 	})
 	watchSource(ctx, p, update)

@@ -102,6 +102,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 				defer s.close()
 				write = s.write
 			}
+			write = batchUnwatched(conn, st.isUnwatched, write)
 			ended <- causeOf(copyFrames(ctx, r, st.request.Protocol, write, log))
 		})
 		cause = st.follow(ctx)

@@ -11,6 +11,7 @@ import (
 // or wrong.
 type reader struct {
 	conn  *conn
+	batch func(time.Duration)
 	audio audioTrack
 	video videoTrack
 	clock clock
@@ -54,6 +55,9 @@ const connectionSize = 2 * bufferSize
 func (r *reader) Announced() bridge.Tracks {
 	return bridge.Tracks{Audio: r.audio.format != nil, Video: r.video.format != nil}
 }
+
+// Batch implements bridge.Batcher.
+func (r *reader) Batch(d time.Duration) { r.batch(d) }
 
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) {

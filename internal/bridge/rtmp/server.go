@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/pending"
+	"github.com/sluicemedia/sluice/internal/base/rawio"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -121,7 +122,7 @@ func (e *encoder) Accept() (bridge.Reader, error) {
 		_ = e.conn.socket.Close() // err is the cause
 		return nil, fmt.Errorf("accept RTMP stream: %w", err)
 	}
-	return &reader{conn: e.conn}, nil
+	return &reader{conn: e.conn, batch: rawio.Batcher(e.conn.socket)}, nil
 }
 
 // Refuse takes at most closeTimeout. It uses the two codes at which OBS stops and logs the text.

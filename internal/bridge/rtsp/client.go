@@ -17,6 +17,7 @@ import (
 	"github.com/bluenviron/gortsplib/v5/pkg/conn"
 	"github.com/bluenviron/gortsplib/v5/pkg/headers"
 
+	"github.com/sluicemedia/sluice/internal/base/rawio"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -97,7 +98,7 @@ func connect(ctx context.Context, d bridge.Dialer, u *url.URL) (*client, error) 
 		return nil, err
 	}
 	c := &client{
-		conn: nc, input: errorReader{Reader: nc}, user: u.User, url: (*base.URL)(u).CloneWithoutCredentials(),
+		conn: nc, input: errorReader{Reader: rawio.Reader(nc)}, user: u.User, url: (*base.URL)(u).CloneWithoutCredentials(),
 		keepAliveMethod: base.Options, keepAliveInterval: maxKeepAliveInterval,
 	}
 	c.buffer = bufio.NewReaderSize(&c.input, bufferSize)

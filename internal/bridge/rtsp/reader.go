@@ -9,6 +9,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
+	"github.com/sluicemedia/sluice/internal/base/rawio"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -28,6 +29,7 @@ type reader struct {
 	*client
 	tracks []*track // video first
 	clocks *synchronizer
+	batch  func(time.Duration)
 	ready  []bridge.Frame // those that the last packet completed
 
 	awaitsVideo bool             // there is a video track, and it has had no frame
@@ -38,7 +40,7 @@ type reader struct {
 }
 
 func newReader(c *client, tracks []*track) *reader {
-	return &reader{client: c, tracks: tracks, clocks: newSynchronizer(tracks), awaitsVideo: tracks[0].video}
+	return &reader{client: c, tracks: tracks, clocks: newSynchronizer(tracks), batch: rawio.Batcher(c.conn), awaitsVideo: tracks[0].video}
 }
 
 func (r *reader) Read() (f bridge.Frame, err error) {
@@ -73,6 +75,13 @@ func (r *reader) Announced() bridge.Tracks {
 
 // LacksKeyframe implements bridge.Diagnoser.
 func (r *reader) LacksKeyframe() bool { return r.lacksKeyframe.Load() }
+
+// Batch implements bridge.Batcher.
+func (r *reader) Batch(d time.Duration) {
+	if r.udp == nil && !r.clocks.needsExactArrivals() {
+		r.batch(d)
+	}
+}
 
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) { r.report = report }

@@ -21,6 +21,8 @@ const (
 	// Without sender reports, the tracks are aligned after alignAfter seconds if their lags differ by
 	// more than B-frames explain.
 	alignAfter, toleratedStart = 2, 150 * time.Millisecond
+	// examinedSeconds is how long it takes to align the tracks and to find a large error of speed.
+	examinedSeconds = 8
 	// toleratedLag is the least change of a lag that a steered clock follows.
 	toleratedLag = 10 * time.Millisecond
 )
@@ -69,6 +71,12 @@ func (s *synchronizer) advance(c *clock, timestamp uint32, now time.Time) {
 		s.endSecond()
 	}
 	c.advance(timestamp, arrived, s.video.drift.steered || s.audio.drift.steered)
+}
+
+// needsExactArrivals reports whether a clock is being examined or steered. Delays below three
+// times minDrift cannot make a right clock look wrong.
+func (s *synchronizer) needsExactArrivals() bool {
+	return s.seconds < examinedSeconds || s.video.drift.steered || s.audio.drift.steered
 }
 
 func (s *synchronizer) other(c *clock) *clock {

@@ -13,13 +13,16 @@ import (
 type reader struct {
 	from     *receiver
 	demuxer  demuxer
+	silence  *time.Timer
 	reported int   // bytes of demuxer
 	err      error // returned after the remaining frames
 }
 
 func (r *reader) Read() (bridge.Frame, error) {
-	silence := time.NewTimer(bridge.SilenceTimeout)
-	defer silence.Stop()
+	if r.silence == nil {
+		r.silence = time.NewTimer(bridge.SilenceTimeout)
+	}
+	r.silence.Reset(bridge.SilenceTimeout)
 	for !isClosed(r.from.closed) {
 		if f, ok := r.demuxer.next(); ok {
 			return f, nil
@@ -36,7 +39,7 @@ func (r *reader) Read() (bridge.Frame, error) {
 			} else {
 				r.err = r.demuxer.end(io.EOF)
 			}
-		case <-silence.C:
+		case <-r.silence.C:
 			r.err = r.demuxer.end(os.ErrDeadlineExceeded)
 		}
 	}

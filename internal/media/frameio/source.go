@@ -163,7 +163,11 @@ func (s *Source) flush(marker bool) {
 	packet := s.held[maxHeader-h.MarshalSize():]
 	_, _ = h.MarshalTo(packet) // it fits
 	s.held = s.held[:maxHeader]
-	if s.full || s.track != nil && s.waiting && s.track.TryReceive(packet, s.arrived) {
+	if s.full {
+		return
+	}
+	if s.track != nil && s.waiting && s.track.TryReceive(packet, s.arrived) {
+		s.releaseBuffer() // usually only the first keyframe needs it
 		return
 	}
 	s.unread.Write([]byte{byte(len(packet) >> 8), byte(len(packet))})
@@ -171,6 +175,14 @@ func (s *Source) flush(marker bool) {
 	s.account.SetRounded(s.unread.Cap())
 	s.waiting = false
 	s.ready.Signal()
+}
+
+// releaseBuffer frees the memory of unread, which must be empty.
+func (s *Source) releaseBuffer() {
+	if s.unread.Cap() > 0 {
+		s.unread = bytes.Buffer{}
+		s.account.Set(0)
+	}
 }
 
 // Read implements sfu.Source. After Close it returns io.EOF.
@@ -182,8 +194,7 @@ func (s *Source) Read(b []byte) (int, error) {
 			return 0, io.EOF
 		}
 		if s.unread.Cap() > maxKept {
-			s.unread = bytes.Buffer{}
-			s.account.Set(0)
+			s.releaseBuffer()
 		}
 		s.waiting = true
 		s.endDrain()

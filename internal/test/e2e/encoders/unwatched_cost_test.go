@@ -17,7 +17,6 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -84,6 +83,16 @@ func unwatchedCost(t *testing.T, program, protocol, clip string, streams int) co
 	return cost{100 * float64(after-before) / float64(time.Since(began)) / float64(streams), memory / float64(streams)}
 }
 
+// wantShare prints the ratios of two costs, and fails if one exceeds its limit.
+func wantShare(t *testing.T, what string, got, base, limit cost) {
+	t.Helper()
+	share, report := cost{got.percent / base.percent, got.mebibytes / base.mebibytes}, t.Logf
+	if share.percent > limit.percent || share.mebibytes > limit.mebibytes {
+		report = t.Errorf
+	}
+	report("CPU and memory, %s: got %.3f, want at most %.2f", what, share, limit)
+}
+
 // TestE2EUnwatchedCost sends H264 at 2.5 Mbit/s with AAC to this tree, and to the last release.
 func TestE2EUnwatchedCost(t *testing.T) {
 	clip := filepath.Join(t.TempDir(), "clip.mp4")
@@ -94,11 +103,8 @@ func TestE2EUnwatchedCost(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			base, ours := unwatchedCost(t, release, protocol, clip, 16), unwatchedCost(t, program, protocol, clip, 16)
 			t.Logf("%% of a core and MiB for each of 16 streams: %.2f; the last release %.2f", ours, base)
-			realtime.AtMost(t, "CPU relative to the last release", ours.percent/base.percent, limit.percent)
-			realtime.AtMost(t, "memory relative to the last release", ours.mebibytes/base.mebibytes, limit.mebibytes)
-			many := unwatchedCost(t, program, protocol, clip, 160)
-			realtime.AtMost(t, "CPU for each of 160 streams, relative to 16", many.percent/ours.percent, 1)
-			realtime.AtMost(t, "memory for each of 160 streams, relative to 16", many.mebibytes/ours.mebibytes, 1)
+			wantShare(t, "relative to the last release", ours, base, limit)
+			wantShare(t, "160 streams relative to 16", unwatchedCost(t, program, protocol, clip, 160), ours, cost{1, 1})
 		})
 	}
 }
