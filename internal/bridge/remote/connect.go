@@ -3,6 +3,7 @@ package remote
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"sync"
 
@@ -35,6 +36,9 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	if strings.HasPrefix(t.remote.URL.Scheme, bridge.RTSP) {
 		open, labels.Protocol = rtsp.Pull, bridge.RTSP
 	}
+	if t.prefersUDP {
+		open = rtsp.PullUDP
+	}
 	setup, cancel := context.WithTimeout(ctx, bridge.SilenceTimeout)
 	defer cancel()
 	reader, err := open(setup, dial.Pinned(cfg.Dialer, t.remote.Fingerprint), t.remote)
@@ -53,6 +57,9 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	})
 	if err != nil {
 		return t.refusalOf(err)
+	}
+	if errors.Is(ended.Err, rtsp.ErrNoMedia) {
+		t.prefersUDP = !t.prefersUDP
 	}
 	ended.Cause = cmp.Or(ended.Cause, session.CausePeerClosed)
 	return sourceFault(ended)

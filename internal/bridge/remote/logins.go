@@ -15,23 +15,42 @@ const (
 	loginPause      = 35 * time.Minute
 )
 
-// logins keeps a source from repeating a wrong password. It outlasts the stops of an on-demand
-// source. Only the task's goroutine uses it, except for resume.
-type logins struct {
+// failedLogins counts the wrong passwords since the last right one.
+type failedLogins struct {
 	failures int
-	last     time.Time     // of the last failure
-	resume   chan struct{} // ends a pause; see signal
+	last     time.Time
 }
 
 // record notes the result of a setup.
-func (l *logins) record(err error) {
+func (f *failedLogins) record(err error) {
 	switch {
 	case err == nil:
-		l.failures = 0
+		f.failures = 0
 	case errors.Is(err, rtsp.ErrPassword):
-		l.failures++
-		l.last = time.Now()
+		f.failures++
+		f.last = time.Now()
 	}
+}
+
+var errNoLogin = errors.New("the attempt has ended before a login")
+
+// logins keeps a source from repeating a wrong password. It outlasts the stops of an on-demand
+// source. Only the task's goroutine uses it, except for resume.
+type logins struct {
+	own    failedLogins
+	device *device       // may be nil
+	begun  bool          // the device awaits a result
+	resume chan struct{} // ends a pause; see signal
+}
+
+// record notes the result of the login that await has allowed. Further calls do nothing.
+func (l *logins) record(err error) {
+	if !l.begun {
+		return
+	}
+	l.begun = false
+	l.own.record(err)
+	l.device.end(err)
 	if len(l.resume) > 0 { // this attempt has served that request
 		<-l.resume
 	}
@@ -39,18 +58,34 @@ func (l *logins) record(err error) {
 
 // await returns when the next login may be tried, or ctx is done. It reports a pause.
 func (l *logins) await(ctx context.Context, report func(state string, f Fault)) error {
-	pause := loginPause - time.Since(l.last)
-	if l.failures < maxFailedLogins || pause <= 0 {
-		return nil
-	}
-	f := faultOf(rtsp.ErrPassword)
-	f.Detail += "; to avoid a lockout, the next attempt is at " + l.last.Add(loginPause).UTC().Format("15:04 MST") + ", or when the source is saved again"
-	report(retrying, f)
-	select {
-	case <-ctx.Done():
-	case <-time.After(pause):
-	case <-l.resume:
-		l.last = time.Time{}
+	for forced := false; ctx.Err() == nil; {
+		var changed <-chan struct{}
+		until := l.own.last.Add(loginPause)
+		if l.own.failures < maxFailedLogins || time.Until(until) <= 0 {
+			changed, until = l.device.begin(forced)
+			if changed == nil {
+				l.begun = true
+				return nil
+			}
+		}
+		var passed <-chan time.Time
+		switch {
+		case len(l.resume) > 0:
+		case until.IsZero():
+			report(connecting, Fault{})
+		default:
+			f := faultOf(rtsp.ErrPassword)
+			f.Detail += "; to avoid a lockout, the next attempt is at " + until.UTC().Format("15:04 MST") + ", or when the source is saved again"
+			report(retrying, f)
+			passed = time.After(time.Until(until))
+		}
+		select {
+		case <-ctx.Done():
+		case <-passed:
+		case <-changed:
+		case <-l.resume:
+			l.own.last, forced = time.Time{}, true
+		}
 	}
 	return ctx.Err()
 }

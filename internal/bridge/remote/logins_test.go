@@ -11,7 +11,7 @@ import (
 
 func TestPausesBetweenLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l logins
+		l := logins{begun: true}
 		for i, step := range []struct {
 			result error
 			pause  time.Duration

@@ -55,6 +55,7 @@ type Config struct {
 // Service stores sources and destinations, and runs those of this node's rooms. It is safe
 // for concurrent use.
 type Service struct {
+	devices    devices
 	cfg        Config
 	changed    *workset.Set // rooms whose supervisor may have to start, reload or stop
 	unowned    *workset.Set // rooms that may need an owner

@@ -109,8 +109,11 @@ func (v *supervisor) load() bool {
 	before, next := v.list(), &plan{settings: settings}
 	for _, r := range v.s.records(v.room, Source, Destination) {
 		t := v.task(r.id)
-		if t == nil || t.record.revision != r.revision {
+		if t == nil {
 			t = newTask(v.s, r)
+		} else if t.record.revision != r.revision {
+			t = newTask(v.s, r)
+			signal(t.logins.resume)
 		}
 		next.tasks = append(next.tasks, t)
 	}

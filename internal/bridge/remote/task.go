@@ -20,13 +20,14 @@ const (
 
 // task keeps one revision of a source or destination connected, between start and stop.
 type task struct {
-	s         *Service
-	record    record
-	remote    bridge.Remote
-	unusable  string       // the cause if there is no remote
-	requested atomic.Int64 // time of the last Demand, in Unix nanoseconds
-	waiting   atomic.Bool  // for a place; see reportWaiting
-	logins    logins
+	s          *Service
+	record     record
+	remote     bridge.Remote
+	unusable   string       // the cause if there is no remote
+	requested  atomic.Int64 // time of the last Demand, in Unix nanoseconds
+	waiting    atomic.Bool  // for a place; see reportWaiting
+	logins     logins
+	prefersUDP bool // only run uses it
 
 	// Only the supervisor uses these.
 	used    time.Time          // when supervisor.wanted last needed it
@@ -46,6 +47,7 @@ func newTask(s *Service, r record) *task {
 		t.unusable = causeInvalidURL
 	} else {
 		t.remote = bridge.Remote{URL: u, Secret: e.Secret, Fingerprint: r.Fingerprint}
+		t.logins.device = s.devices.of(t.remote)
 	}
 	return t
 }
@@ -69,6 +71,7 @@ func (t *task) stop() {
 func (t *task) run(ctx context.Context) {
 	for failures := 0; t.logins.await(ctx, t.reportFault) == nil; {
 		fault := t.attempt(ctx, failures)
+		t.logins.record(errNoLogin)
 		if ctx.Err() != nil {
 			return
 		}

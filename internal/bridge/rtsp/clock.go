@@ -43,6 +43,7 @@ type clock struct {
 	overlaps         bool          // a correction has moved the track back
 	last             time.Duration // time of the last frame that was used
 
+	burst burst
 	probe rateProbe
 	drift drift
 }
@@ -104,6 +105,24 @@ func (c *clock) repeats(at time.Duration) bool {
 		c.last = at
 	}
 	return c.overlaps
+}
+
+// burst is a run of frames of audio that have nearly the same timestamp.
+type burst struct {
+	timestamp uint32        // of its first frame
+	duration  time.Duration // of its frames so far
+}
+
+// observeBurst takes a frame of audio, whose duration is 0 if it is unknown. The last frame of a burst
+// is the least delayed, which its timestamp does not show.
+func (c *clock) observeBurst(timestamp uint32, duration time.Duration) {
+	b := &c.burst
+	if start := c.uncorrected(b.timestamp); (c.uncorrected(timestamp)-start).Abs() < duration/4 && b.duration < maxSkew {
+		c.drift.observe(sample{arrived: c.arrived, lag: c.arrived - start - b.duration})
+		b.duration += duration
+	} else {
+		*b = burst{timestamp, duration}
+	}
 }
 
 // rateProbe compares the timestamps of a track's first frames of audio with their durations.

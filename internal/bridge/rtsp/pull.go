@@ -26,14 +26,24 @@ const maxRedirects = 5
 // Video begins with a keyframe, and keyframes contain their parameter sets. RTP has no
 // decoding times, so DTS equals PTS, also for B-frames.
 func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Reader, error) {
+	return pull(ctx, d, from, false)
+}
+
+// PullUDP is like Pull, but tries UDP first. It is for a server that accepts TCP and then sends nothing.
+func PullUDP(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Reader, error) {
+	return pull(ctx, d, from, true)
+}
+
+func pull(ctx context.Context, d bridge.Dialer, from bridge.Remote, prefersUDP bool) (bridge.Reader, error) {
 	u := new(*from.URL)
 	if from.Secret != "" {
 		u.User = url.UserPassword(u.User.Username(), from.Secret)
 	}
 	for range maxRedirects + 1 {
-		r, err := open(ctx, d, u, false)
-		if errors.Is(err, errNoTCP) && u.Scheme == "rtsp" { // UDP is not encrypted
-			r, err = open(ctx, d, u, true)
+		allowsUDP := u.Scheme == "rtsp" // UDP is not encrypted
+		r, err := open(ctx, d, u, prefersUDP && allowsUDP)
+		if errors.Is(err, errTransport) && allowsUDP {
+			r, err = open(ctx, d, u, !prefersUDP)
 		}
 		if err == nil {
 			return r, nil
@@ -125,6 +135,9 @@ func play(ctx context.Context, c *client) (tracks []*track, err error) {
 		}
 	}
 	_, err = c.do(base.Play, c.url, base.Header{"Range": {"npt=0-"}})
+	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == base.StatusUnsupportedTransport {
+		err = transportError(err)
+	}
 	return tracks, err
 }
 

@@ -1,6 +1,8 @@
 package rtsp
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -23,6 +25,9 @@ const (
 	// packetOverhead makes empty packets count towards the size of a frame.
 	packetOverhead = 32
 )
+
+// ErrNoMedia means that a connection has ended before its first packet of media.
+var ErrNoMedia = errors.New("no media has arrived")
 
 // reader implements bridge.Reader.
 type reader struct {
@@ -61,6 +66,9 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 			_ = r.conn.SetDeadline(now.Add(bridge.SilenceTimeout)) // if it fails, so does the read
 		}
 		if progress, err = r.readPacket(); err != nil {
+			if r.clocks.start.IsZero() {
+				err = fmt.Errorf("%w: %w", ErrNoMedia, err)
+			}
 			return f, err
 		}
 	}
@@ -148,6 +156,7 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 		decoded = true
 		t.hasFrames = true
 		t.clock.probeRate(timestamp, f.Duration())
+		t.clock.observeBurst(timestamp, f.Duration())
 		f.PTS = t.clock.at(timestamp)
 		f.DTS = f.PTS
 		r.awaitsVideo = r.awaitsVideo && !t.video && now.Sub(r.clocks.start) < videoTimeout

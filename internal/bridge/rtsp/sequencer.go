@@ -30,8 +30,12 @@ type sequencer struct {
 	reuses   bool       // a packet has had a number that was taken for skipped
 	number   uint16     // the last one that was given out
 
-	held      []*rtp.Packet // after a gap, in order
-	heldSince time.Time
+	held []heldPacket // after a gap, in order
+}
+
+type heldPacket struct {
+	*rtp.Packet
+	arrived time.Time
 }
 
 // missing returns how many numbers are unexplained before a packet. It is negative if a number is used again.
@@ -55,15 +59,13 @@ func (s *sequencer) push(p *rtp.Packet, now time.Time, use func(*rtp.Packet)) {
 		return
 	case step <= 0:
 		return
-	case len(s.held) == 0:
-		s.heldSince = now
 	}
-	i, repeated := slices.BinarySearchFunc(s.held, p, func(a, b *rtp.Packet) int { return int(int16(a.SequenceNumber - b.SequenceNumber)) })
+	i, repeated := slices.BinarySearchFunc(s.held, p, func(a heldPacket, b *rtp.Packet) int { return int(int16(a.SequenceNumber - b.SequenceNumber)) })
 	if !repeated {
-		s.held = slices.Insert(s.held, i, p)
+		s.held = slices.Insert(s.held, i, heldPacket{p, now})
 	}
-	for len(s.held) > 0 && (s.isNext(s.held[0]) || len(s.held) > maxHeld || now.Sub(s.heldSince) >= maxHold) {
-		s.pass(s.held[0], use)
+	for len(s.held) > 0 && (s.isNext(s.held[0].Packet) || len(s.held) > maxHeld || now.Sub(s.held[0].arrived) >= maxHold) {
+		s.pass(s.held[0].Packet, use)
 		s.held = slices.Delete(s.held, 0, 1)
 	}
 }
@@ -97,7 +99,7 @@ func (s *sequencer) followsLoss(p *rtp.Packet) bool {
 	}
 	s.gaps++
 	isNextFrame := s.last.Marker && step > s.interval/2 && step < s.interval+s.interval/2
-	return s.lossy || !isNextFrame && s.gaps <= maxGaps
+	return !isNextFrame && (s.lossy || s.gaps <= maxGaps)
 }
 
 // size returns the bytes of the packets that wait.

@@ -79,17 +79,21 @@ func TestNetworkDoesNotMoveClocks(t *testing.T) {
 
 // Without sender reports, the first packet of a bundle would make the sound late by the bundle's length.
 func TestBundledAudioIsAligned(t *testing.T) {
-	tracks := []*track{{encoding: encoding{video: true}, clock: clock{rate: 1000, slews: true}}, {clock: clock{rate: 1000}}}
-	s := newSynchronizer(tracks)
-	const bundle, end = 300, 6000 // milliseconds
-	for at := 0; at <= end; at += 20 {
-		now := time.UnixMilli(int64(at))
-		s.advance(s.video, uint32(at), now)
-		for captured := at - bundle; at > 0 && at%bundle == 0 && captured < at; captured += 20 {
-			s.advance(s.audio, uint32(captured), now)
+	const bundle, end = 300, 6000                 // milliseconds
+	for _, resolution := range []int{1, bundle} { // of the timestamps
+		tracks := []*track{{encoding: encoding{video: true}, clock: clock{rate: 1000, slews: true}}, {clock: clock{rate: 1000}}}
+		s := newSynchronizer(tracks)
+		for at := 0; at <= end; at += 20 {
+			now := time.UnixMilli(int64(at))
+			s.advance(s.video, uint32(at), now)
+			for captured := at - bundle; at > 0 && at%bundle == 0 && captured < at; captured += 20 {
+				timestamp := uint32(captured - captured%resolution)
+				s.advance(s.audio, timestamp, now)
+				s.audio.observeBurst(timestamp, 20*time.Millisecond)
+			}
 		}
-	}
-	if late := s.audio.at(end) - s.video.at(end); late.Abs() > maxSyncError {
-		t.Errorf("the sound is %v late", late)
+		if late := s.audio.at(end) - s.video.at(end); late.Abs() > maxSyncError {
+			t.Errorf("with timestamps in steps of %d ms, the sound is %v late", resolution, late)
+		}
 	}
 }

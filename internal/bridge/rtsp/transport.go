@@ -13,7 +13,16 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
-var errNoTCP = fmt.Errorf("%w for media over TCP", bridge.ErrRefused)
+var errTransport = fmt.Errorf("%w for the transport of media", bridge.ErrRefused)
+
+// transportError marks an error after which the other transport may work. The status for this is
+// 461, but servers use many others, or hang up.
+func transportError(err error) error {
+	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status >= base.StatusBadRequest || errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: %w", errTransport, err)
+	}
+	return err
+}
 
 // setUp sends the SETUP of a track.
 func setUp(ctx context.Context, c *client, t *track) error {
@@ -22,18 +31,15 @@ func setUp(ctx context.Context, c *client, t *track) error {
 	}
 	offer := fmt.Sprintf("RTP/AVP/TCP;unicast;interleaved=%d-%d", t.channel, t.channel+1)
 	res, err := c.do(base.Setup, t.url, base.Header{"Transport": {offer}})
-	// The status for this is 461, but servers use many others, or hang up.
-	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status >= base.StatusBadRequest || errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: %w", errNoTCP, err)
-	} else if err != nil {
-		return err
+	if err != nil {
+		return transportError(err)
 	}
 	c.setSession(res)
 	answer := strings.ToLower(header(res, "Transport"))
 	if channel, ok := transportNumber(answer, "interleaved"); ok {
 		t.channel = int(channel)
 	} else if answer != "" && !strings.Contains(answer, "tcp") {
-		return errNoTCP
+		return errTransport
 	}
 	return nil
 }
@@ -46,7 +52,7 @@ func setUpUDP(ctx context.Context, c *client, t *track) error {
 	offer := fmt.Sprintf("RTP/AVP;unicast;client_port=%d-%d", port, port+1)
 	res, err := c.do(base.Setup, t.url, base.Header{"Transport": {offer}})
 	if err != nil {
-		return err
+		return transportError(err)
 	}
 	c.setSession(res)
 	t.sequence.lossy = true

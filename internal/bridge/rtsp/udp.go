@@ -26,7 +26,7 @@ const (
 	reportInterval = 4 * time.Second
 )
 
-var errNoDatagrams = fmt.Errorf("the server refuses TCP, and no media arrives over UDP, which a firewall or NAT may block: %w", os.ErrDeadlineExceeded)
+var errNoDatagrams = fmt.Errorf("TCP has failed, and a firewall or NAT may block UDP: %w", os.ErrDeadlineExceeded)
 
 // datagrams receives media over UDP. It joins that with the messages of the connection, as if they
 // were interleaved.

@@ -44,7 +44,11 @@ func (v *viewer) completeStreams(late bool) bool {
 	if program.ExpectsVideo && v.streams[0].kind != "video" {
 		return time.Since(program.Since) >= announcedVideoTimeout
 	}
-	hasSets := describeSets(v.streams[0], slices.Concat(program.Sources, program.Rungs))
+	layers := slices.Concat(program.Sources, program.Rungs)
+	if len(program.Sources) > 0 && program.Sources[0].BFrames { // the client gets a rung
+		layers = slices.Concat(program.Rungs, program.Sources)
+	}
+	hasSets := describeSets(v.streams[0], layers)
 	return hasSets && len(v.streams) == 2 || late || time.Since(program.Since) >= secondTrackTimeout
 }
 

@@ -97,6 +97,7 @@ type connection struct {
 	Device
 	conn    net.Conn
 	socket  udp.Socket
+	overUDP bool
 	targets [2]*[2]int // for each track, the channels or ports of RTP and RTCP; nil before SETUP
 }
 
@@ -116,7 +117,7 @@ func (c *connection) serve(ctx context.Context) {
 			c.setUp(req, res)
 		default:
 		}
-		if messages.WriteResponse(res) == nil && req.Method == base.Play {
+		if messages.WriteResponse(res) == nil && req.Method == base.Play && (c.overUDP || !c.has(SilentTCP)) {
 			streaming.Go(func() { (&stream{connection: c}).run(ctx) })
 		}
 	}
@@ -128,14 +129,16 @@ func (c *connection) setUp(req *base.Request, res *base.Response) {
 		track = audio
 	}
 	var offer headers.Transport
+	err := offer.Unmarshal(req.Header["Transport"])
+	c.overUDP = offer.Protocol == headers.TransportProtocolUDP
 	switch {
-	case offer.Unmarshal(req.Header["Transport"]) != nil, c.has(UDPOnly) != (offer.Protocol == headers.TransportProtocolUDP):
+	case err != nil, c.has(UDPOnly) != c.overUDP && !c.has(SilentTCP):
 		res.StatusCode = base.StatusUnsupportedTransport
 		return
 	case track == audio && c.has(AudioRefused):
 		res.StatusCode = base.StatusNotFound
 		return
-	case c.has(UDPOnly):
+	case c.overUDP:
 		c.targets[track] = offer.ClientPorts
 	case c.has(OtherChannels):
 		offer.InterleavedIDs = &[2]int{10 - 4*track, 11 - 4*track}
@@ -152,7 +155,7 @@ func (c *connection) setUp(req *base.Request, res *base.Response) {
 
 // write sends a packet to a channel or port. A client that has left is noticed by serve.
 func (c *connection) write(target int, packet []byte) {
-	if c.has(UDPOnly) {
+	if c.overUDP {
 		_, _ = c.socket.WriteToUDPAddrPort(packet, netip.AddrPortFrom(netip.MustParseAddrPort(c.conn.RemoteAddr().String()).Addr(), uint16(target)))
 		return
 	}

@@ -23,7 +23,7 @@ const (
 	NumberedPrivate Quirk = "private packets use up a number"
 	PrivateUnits    Quirk = "frames have a NAL unit of an unspecified type"
 	SharedNumbers   Quirk = "over TCP both tracks use one counter"
-	SkippedNumbers  Quirk = "over TCP a number is skipped each second"
+	SkippedNumbers  Quirk = "a number is skipped each second"
 	EarlySets       Quirk = "parameter sets are marked and have the previous timestamp"
 	StartCodes      Quirk = "single NAL units have start codes"
 	SlowVideoClock  Quirk = "the video clock is slow"
@@ -32,6 +32,9 @@ const (
 	NoReports       Quirk = "there are no sender reports"
 	Jitter          Quirk = "packets are up to 30 ms late"
 )
+
+// SilentTCP is a quirk with which a Device plays only at the second attempt.
+const SilentTCP Quirk = "TCP is accepted, but only UDP carries media"
 
 // Quirks that cost a Device one of its tracks.
 const (

@@ -125,7 +125,7 @@ func (s *stream) disturbNumbers(at time.Duration) {
 		s.send(video, privateType, at, true, make([]byte, 15))
 		s.sequences[video]--
 	}
-	if s.has(SkippedNumbers) && !s.has(UDPOnly) {
+	if s.has(SkippedNumbers) {
 		s.sequences[video] += 3
 	}
 }
@@ -156,13 +156,13 @@ func (s *stream) sendUnit(unit []byte, isH265 bool, at time.Duration, marker boo
 
 func (s *stream) send(track int, payloadType uint8, at time.Duration, marker bool, payload []byte) {
 	sequence := &s.sequences[track]
-	if s.has(SharedNumbers) && !s.has(UDPOnly) {
+	if s.has(SharedNumbers) && !s.overUDP {
 		sequence = &s.sequences[video]
 	}
 	*sequence++
 	header := rtp.Header{Version: 2, Marker: marker, PayloadType: payloadType, SequenceNumber: *sequence, Timestamp: s.timestamp(track, at), SSRC: uint32(track + 1)}
 	packet, _ := rtp.Packet{Header: header, Payload: payload}.Marshal()
-	if s.has(Reordered) && s.has(UDPOnly) && !marker && at > time.Second && *sequence%7 == 0 {
+	if s.has(Reordered) && s.overUDP && !marker && at > time.Second && *sequence%7 == 0 {
 		s.delayed = packet
 		return
 	}

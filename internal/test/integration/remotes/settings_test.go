@@ -81,6 +81,33 @@ func TestWrongPasswordIsNotRepeated(t *testing.T) {
 	})
 }
 
+func TestChannelsOfARecorderShareTheirLogins(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{User: "admin", Password: "right"}), startNode(t)
+		channels := strings.Fields("1 2 3 4 5 6")
+		for _, c := range channels {
+			send(t, n, "PUT", source+c, `{"url":"rtsp://admin@127.0.0.1/`+c+`","secret":"wrong"}`, 201)
+		}
+		wantConnections(t, cam, time.Minute, 0, 4)
+		for _, c := range channels {
+			await(t, n, source+c, "retrying", "unauthorized")
+			send(t, n, "PATCH", source+c, `{"secret":"right"}`, 200)
+			await(t, n, source+c, "live", "")
+		}
+	})
+}
+
+func TestCameraThatIsSilentOverTCP(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		url, n := camera.Numbered(sim.ClientEnv(t), camera.SilentTCP).Start(t), startNode(t)
+		send(t, n, "PUT", source, `{"url":"`+url+`"}`, 201)
+		await(t, n, source, "retrying", "publisher-silent")
+		await(t, n, source, "live", "")
+	})
+}
+
 func TestFingerprintOfACamera(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {

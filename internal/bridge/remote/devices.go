@@ -1,0 +1,90 @@
+package remote
+
+import (
+	"maps"
+	"strings"
+	"sync"
+	"time"
+	"weak"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+// maxDeviceLogins is how many logins to one device may have failed or be undecided.
+const maxDeviceLogins = 4
+
+// device counts the logins of all sources that share a host, a user and a password, such as the
+// channels of a recorder. The methods of a nil device allow everything.
+type device struct {
+	mu sync.Mutex
+	failedLogins
+	undecided int
+	changed   chan struct{} // closed by end; nil unless a source waits
+}
+
+// begin starts a login and returns nil, or returns a channel that is closed when it is worth asking
+// again. pausedUntil is zero unless failures alone are the reason.
+func (d *device) begin(forced bool) (changed <-chan struct{}, pausedUntil time.Time) {
+	if d == nil {
+		return nil, pausedUntil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.last) >= loginPause {
+		d.failures = 0
+	}
+	if forced || d.failures+d.undecided < maxDeviceLogins {
+		d.undecided++
+		return nil, pausedUntil
+	}
+	if d.failures >= maxDeviceLogins {
+		pausedUntil = d.last.Add(loginPause)
+	}
+	if d.changed == nil {
+		d.changed = make(chan struct{})
+	}
+	return d.changed, pausedUntil
+}
+
+// end takes the result of a login that begin has started.
+func (d *device) end(err error) {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.undecided--
+	d.record(err)
+	if d.changed != nil {
+		close(d.changed)
+		d.changed = nil
+	}
+}
+
+type deviceKey struct{ host, user, secret string }
+
+// devices holds each device for as long as a task refers to it.
+type devices struct {
+	mu    sync.Mutex
+	byKey map[deviceKey]weak.Pointer[device]
+}
+
+// of returns the device of a camera with a login, and otherwise nil.
+func (s *devices) of(r bridge.Remote) *device {
+	if !strings.HasPrefix(r.URL.Scheme, bridge.RTSP) || r.URL.User == nil && r.Secret == "" {
+		return nil
+	}
+	key := deviceKey{strings.ToLower(r.URL.Host), r.URL.User.String(), r.Secret}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d := s.byKey[key].Value(); d != nil {
+		return d
+	}
+	if s.byKey == nil {
+		s.byKey = map[deviceKey]weak.Pointer[device]{}
+	}
+	maps.DeleteFunc(s.byKey, func(_ deviceKey, d weak.Pointer[device]) bool { return d.Value() == nil })
+	d := new(device)
+	s.byKey[key] = weak.Make(d)
+	return d
+}
