@@ -154,7 +154,7 @@ var advice = []Advice{
 	},
 	{
 		CauseNoAudio, "Only video arrives: the announced audio is not being sent, or cannot be read.",
-		"Check the microphone and the audio settings of the camera or encoder. To publish video only, turn its audio off.", "", false,
+		"Check the microphone and the audio settings of the camera or encoder. To publish video only, turn its audio off. An RTSP player that connected before the audio began must reconnect.", "", false,
 	},
 	{
 		CauseNoKeyframe, "The video has no keyframes, or too few: new viewers cannot start decoding it.",

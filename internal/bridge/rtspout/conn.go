@@ -45,6 +45,7 @@ type conn struct {
 	viewer      *viewer  // nil before DESCRIBE
 	path        string   // of that request
 	description response // to that request
+	contentBase string
 	playing     bool
 }
 
@@ -129,14 +130,15 @@ func (c *conn) handle(ctx context.Context, req request) response {
 			return c.description
 		}
 	case "SETUP":
+		if res := c.describeImplicitly(ctx, req); res.status != base.StatusOK {
+			return res
+		}
 		if c.viewer != nil && !c.playing {
 			return c.setup(req)
 		}
 	case "PLAY":
 		if c.viewer != nil && slices.ContainsFunc(c.viewer.streams, func(s *stream) bool { return s.channels != nil }) {
-			c.playing = true
-			_ = c.SetReadDeadline(time.Time{}) // TCP notices a dead client
-			return success(c.sessionHeader(), "Range: npt=0.000-")
+			return c.play()
 		}
 	case "TEARDOWN":
 		return response{status: base.StatusOK, last: true}
@@ -144,6 +146,30 @@ func (c *conn) handle(ctx context.Context, req request) response {
 		return response{status: base.StatusNotImplemented}
 	}
 	return response{status: base.StatusMethodNotValidInThisState}
+}
+
+// describeImplicitly admits a client that begins with the SETUP of a track. ExoPlayer does that
+// on a new connection after UDP was refused.
+func (c *conn) describeImplicitly(ctx context.Context, req request) response {
+	path, _, isTrack := strings.Cut(req.url.Path, "/"+controlPrefix)
+	if c.viewer != nil || !isTrack {
+		return success()
+	}
+	req.url = new(*req.url)
+	req.url.Path = path
+	c.path, c.description = path, c.describe(ctx, req)
+	return c.description
+}
+
+func (c *conn) play() response {
+	res := success(c.sessionHeader(), "Range: npt=0.000-")
+	if !c.playing {
+		c.playing = true
+		_ = c.SetReadDeadline(time.Time{}) // TCP notices a dead client
+		c.viewer.start()
+		res.headers = append(res.headers, "RTP-Info: "+rtpInfo(c.contentBase, c.viewer.streams))
+	}
+	return res
 }
 
 // sessionHeader names the session. It is not checked in requests, because a session cannot
@@ -166,8 +192,8 @@ func (c *conn) describe(ctx context.Context, req request) response {
 		return c.refusal(r, err)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(setupTimeout))
-	contentBase := url.URL{Scheme: req.url.Scheme, Host: req.url.Host, Path: "/" + path + "/"}
-	res := success("Content-Type: application/sdp", "Content-Base: "+contentBase.String())
+	c.contentBase = (&url.URL{Scheme: req.url.Scheme, Host: req.url.Host, Path: "/" + path + "/"}).String()
+	res := success("Content-Type: application/sdp", "Content-Base: "+c.contentBase)
 	res.body = describe(path, v.streams)
 	return res
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/pion/webrtc/v4"
 
@@ -70,4 +71,27 @@ func payloadTypeOf(mimeType string) uint8 {
 		return 97
 	}
 	return 96
+}
+
+// rtpInfo gives the timestamps of all streams at the time of the oldest packet (RFC 2326 section
+// 12.33). Some clients would otherwise play the first packets together, although the video begins
+// at a cached keyframe.
+func rtpInfo(contentBase string, streams []*stream) string {
+	start := time.Now()
+	for _, s := range streams {
+		s.mu.Lock()
+		if began := s.timeline.began; !began.IsZero() && began.Before(start) {
+			start = began
+		}
+		s.mu.Unlock()
+	}
+	var entries []string
+	for _, s := range streams {
+		if s.channels != nil {
+			s.mu.Lock()
+			entries = append(entries, fmt.Sprintf("url=%s%s;seq=1;rtptime=%d", contentBase, s.control(), s.timeline.at(start)))
+			s.mu.Unlock()
+		}
+	}
+	return strings.Join(entries, ",")
 }

@@ -19,6 +19,8 @@ const (
 	videoHold = 400 * time.Millisecond
 	audioHold = 60 * time.Millisecond
 	maxHeld   = 1024
+
+	controlPrefix = "track="
 )
 
 // stream is one track of a viewer. It implements sfu.Output. It puts packets in order, which
@@ -62,7 +64,7 @@ func newStreams(codecs []webrtc.RTPCodecCapability, queued chan<- struct{}) (str
 }
 
 // control returns the stream's URL, relative to that of the presentation.
-func (s *stream) control() string { return "track=" + s.kind }
+func (s *stream) control() string { return controlPrefix + s.kind }
 
 func (s *stream) carries(mimeType string) bool { return strings.EqualFold(s.codec.MimeType, mimeType) }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 )
 
 // maxOverlap exceeds the age of any cached keyframe.
@@ -17,6 +18,7 @@ type timeline struct {
 
 	anchor   uint32 // the outgoing timestamp at anchorAt
 	anchorAt time.Time
+	began    time.Time // the time of the source's first packet
 
 	lastIn, lastOut uint32
 	overlaps        bool // the source has not passed lastOut yet
@@ -42,6 +44,15 @@ func (t *timeline) begin(src egress.Source, first uint32, now time.Time) {
 		t.overlaps, t.lastIn = true, first-1
 	}
 	t.anchor, t.anchorAt = clock+t.offset, now
+	t.began = now.Add(-rtptime.Duration(int64(int32(clock-first)), int64(t.rate)))
+}
+
+// at returns the outgoing timestamp of a time. Without a source yet, it fixes that for the first one.
+func (t *timeline) at(when time.Time) uint32 {
+	if t.anchorAt.IsZero() {
+		t.anchor, t.anchorAt = t.rate*uint32(maxOverlap/time.Second), when // so that nothing overlaps
+	}
+	return t.anchor + uint32(rtptime.NearestTicks(when.Sub(t.anchorAt), int64(t.rate)))
 }
 
 // translate returns the outgoing timestamp of the next packet. Frames that are older than the last

@@ -54,10 +54,12 @@ func (v *viewer) completeStreams(late bool) bool {
 
 // missesVideo reports whether the publisher has begun its video after the client got its SDP.
 func (v *viewer) missesVideo() bool {
-	if v.streams[0].kind == "video" || len(newStreams(v.sub.Codecs(), nil)) < 2 {
-		return false
-	}
-	return v.program().Session == v.publisher
+	return v.lacks("video") && v.program().Session == v.publisher
+}
+
+// lacks reports whether the program has a track of a kind that the client's SDP does not.
+func (v *viewer) lacks(kind string) bool {
+	return len(v.streams) == 1 && v.streams[0].kind != kind && len(newStreams(v.sub.Codecs(), nil)) == 2
 }
 
 // program returns what the viewer plays.

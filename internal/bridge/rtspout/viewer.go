@@ -22,12 +22,13 @@ const reportInterval = time.Second
 
 // viewer is a client's session and subscription.
 type viewer struct {
-	session *session.Session
-	rooms   *sfu.Rooms
-	sub     *sfu.Subscription
-	streams []*stream     // video first; set by awaitTracks
-	queued  chan struct{} // signals that a stream has packets
-	sent    atomic.Uint64 // bytes
+	lacksAudio atomic.Bool
+	session    *session.Session
+	rooms      *sfu.Rooms
+	sub        *sfu.Subscription
+	streams    []*stream     // video first; set by awaitTracks
+	queued     chan struct{} // signals that a stream has packets
+	sent       atomic.Uint64 // bytes
 
 	publisher string // the session whose tracks the streams are for
 }
@@ -99,10 +100,16 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 	return v, nil
 }
 
-func (v *viewer) diagnose(now time.Time) session.Cause { return session.Cause(v.sub.Diagnose(now)) }
+func (v *viewer) diagnose(now time.Time) session.Cause {
+	cause := session.Cause(v.sub.Diagnose(now))
+	if cause == "" && v.lacksAudio.Load() {
+		return session.CauseNoAudio
+	}
+	return cause
+}
 
-// send writes the streams that were set up until the session ends.
-func (v *viewer) send(write func([]byte) error) {
+// start begins to queue the streams that were set up.
+func (v *viewer) start() {
 	outputs := map[string]sfu.Output{}
 	for _, s := range v.streams {
 		if s.channels != nil {
@@ -113,6 +120,10 @@ func (v *viewer) send(write func([]byte) error) {
 	v.sub.StartOutputs(outputs["audio"], outputs["video"], func(mimeType string) bool {
 		return slices.ContainsFunc(v.streams, func(s *stream) bool { return s.carries(mimeType) })
 	})
+}
+
+// send writes the queued packets until the session ends.
+func (v *viewer) send(write func([]byte) error) {
 	ticker := time.NewTicker(reportInterval)
 	defer ticker.Stop()
 	for batch := []byte(nil); ; batch = batch[:0] {
@@ -121,6 +132,7 @@ func (v *viewer) send(write func([]byte) error) {
 			return
 		case <-v.queued:
 		case now := <-ticker.C:
+			v.lacksAudio.Store(v.lacks("audio"))                                 // not every client would return for it
 			if v.diagnose(now) == session.CauseCodecRefused || v.missesVideo() { // the client needs a new SDP
 				v.session.Close(session.CauseCodecRefused)
 			}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/bluenviron/gortsplib/v5/pkg/headers"
+
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/rtsp"
@@ -117,6 +119,41 @@ func TestClientReturnsForLateVideo(t *testing.T) {
 		}
 		c.wantEnd(6 * time.Second)
 		r.play(viewerKey).wantMedia()
+	})
+}
+
+func TestClientBeginsWithSetup(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		r := startRoom(t)
+		r.publishClips("main", recordingtest.FakeVideo("H264", recordingtest.Small), recordingtest.FakeAudio())
+		for _, key := range []string{"", "wrong"} {
+			r.dial(key).do(401, "SETUP", "/track=video", "RTP/AVP/TCP")
+		}
+		c := r.dial(viewerKey)
+		c.start()
+		c.wantMedia()
+	})
+}
+
+// The video begins at a cached keyframe, and the audio in the present.
+func TestRTPInfoAlignsTheTracks(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		r := startRoom(t, fixture.WithDialLoopback)
+		r.Call("", "PUT", "/v1/rooms/demo/sources/main", admin, `{"url":"`+camera.Numbered(sim.ClientEnv(t)).Start(t)+`"}`)
+		time.Sleep(5500 * time.Millisecond)
+		c := r.dial(viewerKey)
+		c.do(200, "SETUP", "/track=video", "RTP/AVP/TCP")
+		c.do(200, "SETUP", "/track=audio", "RTP/AVP/TCP")
+		c.send("PLAY", "/", "")
+		var info headers.RTPInfo
+		if res, err := c.messages.ReadResponse(); err != nil || info.Unmarshal(res.Header["RTP-Info"]) != nil {
+			t.Fatalf("got %v, %v, want RTP-Info", res, err)
+		}
+		c.read(time.Second)
+		video, audio := int32(c.last[0].Timestamp-*info[0].Timestamp)/90, int32(c.last[2].Timestamp-*info[1].Timestamp)/8
+		if video < 2000 || max(video-audio, audio-video) > 60 { // one packet of each
+			t.Errorf("got video at %d ms and audio at %d ms, want the same time since the keyframe", video, audio)
+		}
 	})
 }
 

@@ -74,7 +74,7 @@ func TestLimitsOfSetup(t *testing.T) {
 		r := startRoom(t)
 		r.publish("main", "H264")
 		c := r.dial("")
-		c.do(455, "SETUP", "/track=video", "RTP/AVP/TCP")
+		c.do(401, "SETUP", "/track=video", "RTP/AVP/TCP")
 		c.do(455, "PLAY", "", "")
 		c.do(501, "ANNOUNCE", "", "")
 		time.Sleep(9 * time.Second)
