@@ -113,7 +113,7 @@ func TestSilentPublisherKeepsTheConnection(t *testing.T) {
 			video.paused.Store(paused)
 			pass(15 * time.Second)
 		}
-		s.wantTrack(true, "a")
+		s.wantTrack(true, "a black a")
 		s.wantReports("idle", "connecting", "live")
 	})
 }

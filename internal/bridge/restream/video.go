@@ -52,6 +52,8 @@ func (v *videoTrack) aim(target *input, p *playout.Program, now time.Duration) {
 	switch {
 	case p.Muted:
 		v.current = nil
+	case v.muxed && now-v.shown >= bridge.SilenceTimeout:
+		v.current = nil
 	case v.current == nil, v.current == target:
 	case !p.Offered[v.current.track], len(p.Sources) == 0, now-v.shown >= stalledAfter:
 		v.current = nil
@@ -96,7 +98,7 @@ func (v *videoTrack) hasRareKeyframes() bool {
 }
 
 // black returns a black picture if one is due, because servers end a stream whose video is
-// missing or changes its size. A picture that merely stands still is not replaced.
+// missing or changes its size. A picture that stands still is replaced only after bridge.SilenceTimeout.
 func (v *videoTrack) black(muted bool, now time.Duration) (bridge.Frame, bool) {
 	showsPicture := v.shown > v.blackened
 	keepsPicture := showsPicture && !muted && now-max(v.shown, v.aimed) < blankAfter
