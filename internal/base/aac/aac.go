@@ -58,3 +58,20 @@ func (f Format) Silence() []byte {
 	}
 	return []byte{0x21, 0x10, 0x04, 0x60, 0x8c, 0x1c}
 }
+
+// Contradicts reports whether two configurations both describe a Format, but not the same one.
+func Contradicts(a, b []byte) bool {
+	first, firstOK := Parse(a)
+	second, secondOK := Parse(b)
+	return firstOK && secondOK && first != second
+}
+
+// CutADTS splits a frame with an ADTS header into an AudioSpecificConfig and the raw frame. It
+// returns nil for other frames.
+func CutADTS(b []byte) (config, raw []byte) {
+	if len(b) < 2 || len(b) < 9-2*int(b[1]&1) || b[0] != 0xff || b[1]&0xf6 != 0xf0 {
+		return nil, nil
+	}
+	objectType, rate, layout, noCRC := b[2]>>6+1, b[2]>>2&15, b[2]&1<<2|b[3]>>6, b[1]&1
+	return []byte{objectType<<3 | rate>>1, rate<<7 | layout<<3}, b[9-2*noCRC:]
+}

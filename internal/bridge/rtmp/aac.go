@@ -83,13 +83,3 @@ func (r *aacReader) programChannels() int {
 	}
 	return channels
 }
-
-// cutADTS splits a frame with an ADTS header, which FLV does not allow, into an AudioSpecificConfig
-// and the raw frame. It returns nil for other frames.
-func cutADTS(b []byte) (config, raw []byte) {
-	if len(b) < 9 || b[0] != 0xff || b[1]&0xf6 != 0xf0 {
-		return nil, nil
-	}
-	objectType, rate, layout, noCRC := b[2]>>6+1, b[2]>>2&15, b[2]&1<<2|b[3]>>6, b[1]&1
-	return []byte{objectType<<3 | rate>>1, rate<<7 | layout<<3}, b[9-2*noCRC:]
-}

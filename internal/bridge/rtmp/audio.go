@@ -1,6 +1,7 @@
 package rtmp
 
 import (
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -80,8 +81,8 @@ func (a *audioTrack) configure(header []byte) {
 func (a *audioTrack) inspect(flags byte, data []byte) []byte {
 	switch a.codec {
 	case bridge.AAC:
-		if config, raw := cutADTS(data); config != nil {
-			if a.format == nil {
+		if config, raw := aac.CutADTS(data); config != nil { // FLV does not allow that
+			if a.format == nil || aac.Contradicts(config, a.format.Config) {
 				a.configure(config)
 			}
 			return raw

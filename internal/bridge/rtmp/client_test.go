@@ -20,11 +20,11 @@ import (
 )
 
 var (
-	sps      = data("6742c00bd9028df93011000003000100000300320f142a48") // 160x90
-	h264     = &bridge.Format{Video: true, Codec: frames.H264, ParameterSets: [][]byte{sps, data("68cb83cb20")}}
-	aac      = &bridge.Format{Codec: bridge.AAC, Rate: 48000, Channels: 2, Config: data("1190")}
-	aacFrame = bridge.Frame{Format: aac, Key: true, Data: data("aa")}
-	target   = remote("rtmp://localhost/room", "marker")
+	sps       = data("6742c00bd9028df93011000003000100000300320f142a48") // 160x90
+	h264      = &bridge.Format{Video: true, Codec: frames.H264, ParameterSets: [][]byte{sps, data("68cb83cb20")}}
+	aacFormat = &bridge.Format{Codec: bridge.AAC, Rate: 48000, Channels: 2, Config: data("1190")}
+	aacFrame  = bridge.Frame{Format: aacFormat, Key: true, Data: data("aa")}
+	target    = remote("rtmp://localhost/room", "marker")
 )
 
 // serve runs a server on a connection without buffers.
@@ -91,7 +91,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 			sent := slices.Clone(want)
 			sent[3].Format = h264 // the new parameter sets are only in the frame
-			w, r := connected(t, aac, h264)
+			w, r := connected(t, aacFormat, h264)
 			time.Sleep(time.Minute) // no deadline of the setup remains
 			go writeAll(t, w, sent...)
 			got, err := readAll(r)
@@ -131,7 +131,7 @@ func TestCommandOrder(t *testing.T) {
 				got = append(got, cmd.name+map[byte]string{typeData: "metadata", typeAudio: "audio", typeVideo: "video"}[m.kind])
 			}
 		})
-		writeAll(t, must(Push(t.Context(), d, target, aac, h264)), aacFrame, aacFrame)
+		writeAll(t, must(Push(t.Context(), d, target, aacFormat, h264)), aacFrame, aacFrame)
 		synctest.Wait()
 		if want := "connect releaseStream FCPublish createStream publish metadata audio video audio audio FCUnpublish deleteStream"; strings.Join(got, " ") != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -153,7 +153,7 @@ func TestPushFails(t *testing.T) {
 	} {
 		virtual(t, name, func(t *testing.T) {
 			t.Helper()
-			if _, err := Push(t.Context(), serve(t, c.server), target, aac, nil); !errors.Is(err, c.want) || strings.Contains(err.Error(), "marker") {
+			if _, err := Push(t.Context(), serve(t, c.server), target, aacFormat, nil); !errors.Is(err, c.want) || strings.Contains(err.Error(), "marker") {
 				t.Errorf("got %v, want %v without the key", err, c.want)
 			}
 		})
@@ -165,7 +165,7 @@ func TestPushAddress(t *testing.T) {
 	cancel()
 	for address, want := range map[string]string{"rtmp://[::1]/a": "[::1]:1935", "rtmps://localhost/a": "TLS localhost:443", "rtmp://localhost:1/a": "localhost:1"} {
 		d := serve(t, func(net.Conn) {})
-		if _, err := Push(ctx, d, remote(address, ""), aac, nil); d.dialed != want || !errors.Is(err, context.Canceled) {
+		if _, err := Push(ctx, d, remote(address, ""), aacFormat, nil); d.dialed != want || !errors.Is(err, context.Canceled) {
 			t.Errorf("got %s and %v, want %s and %v", d.dialed, err, want, context.Canceled)
 		}
 	}
@@ -174,7 +174,7 @@ func TestPushAddress(t *testing.T) {
 func TestWriter(t *testing.T) {
 	virtual(t, "ping while idle", func(t *testing.T) {
 		t.Helper()
-		_, r := connected(t, aac, nil)
+		_, r := connected(t, aacFormat, nil)
 		r.conn.respond(eventMessage(eventPing, 77))
 		if got, _, err := r.conn.chunks.read(); !reflect.DeepEqual(got, eventMessage(eventPong, 77)) {
 			t.Errorf("got %v and %v, want a pong", got, err)
@@ -191,7 +191,7 @@ func TestWriter(t *testing.T) {
 	} {
 		virtual(t, name, func(t *testing.T) {
 			t.Helper()
-			w, r := connected(t, aac, nil)
+			w, r := connected(t, aacFormat, nil)
 			start := time.Now()
 			time.AfterFunc(time.Second, func() { c.event(w, r.conn) })
 			if err := w.Write(aacFrame); !errors.Is(err, c.want) || time.Since(start) != c.after {

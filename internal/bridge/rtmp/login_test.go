@@ -69,7 +69,7 @@ func TestLogin(t *testing.T) {
 		virtual(t, name, func(t *testing.T) {
 			t.Helper()
 			s := &loginServer{t: t, challenge: c.challenge}
-			w, err := Push(t.Context(), s, remote("rtmp://"+c.user+"localhost/live", "key"), aac, h264)
+			w, err := Push(t.Context(), s, remote("rtmp://"+c.user+"localhost/live", "key"), aacFormat, h264)
 			if err == nil {
 				w.Close()
 			} else if !errors.Is(err, bridge.ErrUnauthorized) || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "marker") {

@@ -2,19 +2,22 @@ package rtmp
 
 import (
 	"io"
+	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
-// reader returns the frames of an accepted encoder. It ignores metadata, which is often missing
-// or wrong.
+// reader returns the frames of an accepted encoder. Metadata is often missing or wrong, so it only
+// serves to report missing audio.
 type reader struct {
 	conn  *conn
 	batch func(time.Duration)
 	audio audioTrack
 	video videoTrack
 	clock clock
+
+	namedAudio bool // by the metadata
 
 	aggregate cursor // the remaining tags of an aggregate message
 	offset    uint32 // from their times to the stream's
@@ -53,7 +56,7 @@ const connectionSize = 2 * bufferSize
 
 // Announced implements bridge.Announcer, by the sequence headers.
 func (r *reader) Announced() bridge.Tracks {
-	return bridge.Tracks{Audio: r.audio.format != nil, Video: r.video.format != nil}
+	return bridge.Tracks{Audio: r.audio.format != nil || r.namedAudio, Video: r.video.format != nil}
 }
 
 // Batch implements bridge.Batcher.
@@ -84,12 +87,26 @@ func (r *reader) decode(m message) (bridge.Frame, error) {
 		return r.audio.decode(m.body)
 	case m.kind == typeVideo:
 		return r.video.decode(m.body)
+	case m.kind == typeData:
+		r.readMetadata(m.body)
 	}
 	cmd, err := m.command()
 	if cmd.name == "FCUnpublish" || cmd.name == "closeStream" || cmd.name == "deleteStream" {
 		err = io.EOF
 	}
 	return bridge.Frame{}, err
+}
+
+// readMetadata ignores other data, and any that is malformed.
+func (r *reader) readMetadata(body []byte) {
+	values, _ := decodeAMF(body)
+	if n := len(values); n >= 2 && values[n-2] == "onMetaData" {
+		properties, _ := values[n-1].(object)
+		r.namedAudio = slices.ContainsFunc(properties, func(p property) bool {
+			number, _ := p.value.(float64)
+			return p.name == "audiocodecid" && number > 0
+		}) || properties.text("audiocodecid") != ""
+	}
 }
 
 // next returns the next message, and the audio and video in an aggregate message one by one

@@ -214,3 +214,21 @@ func BenchmarkRead(b *testing.B) {
 		}
 	}
 }
+
+func TestMetadataAnnouncesAudio(t *testing.T) {
+	for id, want := range map[any]bool{10: true, "mp4a": true, 0: false, -1: false, nil: false} {
+		var r reader
+		must(r.decode(message{kind: typeData, body: appendAMF(nil, "@setDataFrame", "onMetaData", ecmaArray{{"audiocodecid", id}})}))
+		if got := r.Announced().Audio; got != want {
+			t.Errorf("%v: got %t, want %t", id, got, want)
+		}
+	}
+}
+
+func TestADTSCorrectsTheSequenceHeader(t *testing.T) {
+	var a audioTrack
+	must(a.decode([]byte("\xaf\x00\x12\x10")))
+	if f := must(a.decode([]byte("\xaf\x01\xff\xf1\x60\x40\x01\x5f\xfcabc"))).Format; f.Rate != 16000 || f.Channels != 1 {
+		t.Errorf("got %+v, want mono at 16 kHz", f)
+	}
+}

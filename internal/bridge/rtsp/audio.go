@@ -12,6 +12,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/pion/rtp"
 
+	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -53,9 +54,10 @@ func aacFormat(config []byte, rate int) (format *bridge.Format, ticks uint32) {
 	return &bridge.Format{Codec: bridge.AAC, Rate: c.SampleRate, Channels: channels, Config: config}, uint32(samples * int64(rate) / int64(c.SampleRate))
 }
 
-// aac depacketizes RFC 3640, without interleaving.
-type aac struct {
+// genericAAC depacketizes RFC 3640, without interleaving.
+type genericAAC struct {
 	fragments
+	rate                           int // of the clock
 	format                         *bridge.Format
 	ticks                          uint32
 	sizeBits, indexBits, deltaBits int
@@ -67,7 +69,7 @@ func newAAC(e encoding) depacketizer {
 		n, _ := strconv.ParseUint(e.parameter(name), 10, 5) // at most 31
 		return int(n)
 	}
-	a := &aac{sizeBits: length("sizelength"), indexBits: length("indexlength"), deltaBits: length("indexdeltalength")}
+	a := &genericAAC{rate: e.rate, sizeBits: length("sizelength"), indexBits: length("indexlength"), deltaBits: length("indexdeltalength")}
 	config, _ := hex.DecodeString(e.parameter("config"))
 	if len(config) == 0 {
 		config, _ = mpeg4audio.AudioSpecificConfig{Type: mpeg4audio.ObjectTypeAACLC, SampleRate: e.rate, ChannelConfig: uint8(e.channels)}.Marshal()
@@ -82,11 +84,19 @@ func newAAC(e encoding) depacketizer {
 	return a
 }
 
-func (a *aac) push(p *rtp.Packet, emit emitter) {
+// followADTS takes the format from the header of a frame if the SDP has another one.
+func (a *genericAAC) followADTS(frame []byte) {
+	if config, _ := aac.CutADTS(frame); aac.Contradicts(config, a.format.Config) {
+		a.format, a.ticks = aacFormat(config, a.rate)
+	}
+}
+
+func (a *genericAAC) push(p *rtp.Packet, emit emitter) {
 	if len(p.Payload) < 2 {
 		return
 	}
 	if adts := new(mpeg4audio.ADTSPackets); p.Payload[0] == 0xff && adts.Unmarshal(p.Payload) == nil { // without AU headers
+		a.followADTS(p.Payload)
 		for i, frame := range *adts {
 			emit(p.Timestamp+uint32(i)*a.ticks, bridge.Frame{Format: a.format, Data: frame.AU})
 		}
@@ -104,6 +114,7 @@ func (a *aac) push(p *rtp.Packet, emit emitter) {
 			return
 		}
 		if adts := new(mpeg4audio.ADTSPackets); data[0] == 0xff && adts.Unmarshal(data) == nil && len(*adts) == 1 { // from some cameras
+			a.followADTS(data)
 			data = (*adts)[0].AU
 		}
 		emit(timestamp, bridge.Frame{Format: a.format, Data: data})

@@ -172,7 +172,7 @@ func (c *client) limitMessage(size int) { c.input.left = size - c.buffer.Buffere
 // receive returns the next message. It responds to a request, with which a server checks that
 // its client is alive.
 func (c *client) receive() (any, error) {
-	message, err := c.messages.Read()
+	message, err := c.read()
 	if err != nil {
 		return nil, cmp.Or(c.input.err, malformed("invalid RTSP message"))
 	}
@@ -180,6 +180,21 @@ func (c *client) receive() (any, error) {
 		err = c.messages.WriteResponse(&base.Response{StatusCode: base.StatusOK, Header: base.Header{"CSeq": req.Header["CSeq"]}})
 	}
 	return message, err
+}
+
+// read returns the next message, after any empty lines.
+func (c *client) read() (any, error) {
+	for {
+		switch b, err := c.buffer.Peek(len(responsePrefix)); {
+		case err != nil:
+			return nil, err
+		case string(b) == responsePrefix:
+			return readResponse(c.buffer)
+		case b[0] != '\r' && b[0] != '\n':
+			return c.messages.Read()
+		}
+		_, _ = c.buffer.Discard(1) // it is buffered
+	}
 }
 
 // receiveAny is receive for the time when media arrives.
@@ -256,5 +271,3 @@ func (c *client) Close() error {
 	}
 	return c.conn.Close()
 }
-
-func header(res *base.Response, key string) string { return strings.Join(res.Header[key], ",") }

@@ -20,6 +20,8 @@ type depacketizer interface {
 func newDepacketizer(e encoding) (d depacketizer) {
 	name := e.name
 	switch {
+	case name == transportStreamName:
+		d = &transportStream{}
 	case e.video:
 		d = newVideo(e)
 	case name == "OPUS":

@@ -64,6 +64,9 @@ func parseDescription(requested *base.URL, res *base.Response) (tracks []*track,
 	}
 	for _, kind := range []string{"video", "audio"} {
 		if t := chooseTrack(sections, kind, aggregate); t != nil {
+			if t.name == transportStreamName {
+				return []*track{t}, aggregate, nil
+			}
 			tracks = append(tracks, t)
 		}
 	}

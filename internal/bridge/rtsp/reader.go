@@ -78,6 +78,9 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 
 // Announced implements bridge.Announcer, by the SDP.
 func (r *reader) Announced() bridge.Tracks {
+	if s, ok := r.tracks[0].depacketizer.(*transportStream); ok {
+		return s.Announced()
+	}
 	return bridge.Tracks{Audio: !r.tracks[len(r.tracks)-1].video, Video: r.tracks[0].video}
 }
 
@@ -139,6 +142,9 @@ func (r *reader) handleRTP(t *track, p *rtp.Packet) error {
 	if r.report != nil {
 		r.report(t.size + t.sequence.size() - before)
 	}
+	if s, ok := t.depacketizer.(*transportStream); ok {
+		return s.err
+	}
 	if t.size > bridge.MaxFrameSize {
 		return malformed("a frame exceeds 8 MiB")
 	}
@@ -151,6 +157,10 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 	}
 	t.size += p.MarshalSize() + packetOverhead
 	r.clocks.advance(&t.clock, p.Timestamp, now)
+	if s, ok := t.depacketizer.(*transportStream); ok {
+		r.demux(t, s, p)
+		return
+	}
 	decoded := false
 	t.depacketizer.push(p, func(timestamp uint32, f bridge.Frame) {
 		decoded = true

@@ -17,6 +17,8 @@ import (
 	"github.com/pion/rtp"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 )
 
 // script is a Dialer whose successive connections receive fixed bytes.
@@ -123,6 +125,12 @@ var streams = map[string]struct{ input, want string }{
 			packet(0, 1, 0, "01"),
 		"PCMA 0s 01",
 	},
+	"untidy responses": {
+		strings.NewReplacer("\r\n", " \n", "200 OK", "200").Replace(setup(pcma)) + "\r\n" + packet(0, 1, 0, "01"), "PCMA 0s 01",
+	},
+	"ADTS with another rate than the SDP": {
+		setup(aacSection) + packet(0, 1, 0, "fff16c40011ffc07fff16c40011ffc08"), "AAC 0s 07,AAC 128ms 08",
+	},
 	"all sendonly":            {setup(pcma+"a=sendonly\n") + packet(0, 1, 0, "01"), "PCMA 0s 01"},
 	"G.711 at 16 kHz":         {setup(section("audio", "PCMA/16000", "")) + packet(0, 1, 0, "01"), "PCMA 0s 01"},
 	"L8":                      {setup(section("audio", "L8/8000", "")) + packet(0, 1, 0, "0081"), "L16 0s 80000100"},
@@ -171,6 +179,31 @@ func TestStreams(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTransportStream(t *testing.T) {
+	muxer, _ := ts.NewMuxer(frametest.AAC, frametest.H264)
+	input, want := setup(section("video", "MP2T/90000", "")), frametest.Clip(5)
+	for i, f := range want {
+		b, _ := muxer.Mux(f)
+		input += packet(0, uint16(i), 0, hex.EncodeToString(b))
+	}
+	got, _ := (&script{inputs: []string{input}}).pull(t.Context(), "rtsp")
+	frametest.Want(t, got, want)
+}
+
+func TestJoinedUnitsOfH265(t *testing.T) {
+	const rest = "\x0c\x00\x00\x00\x01\x42\x01\x55"
+	for _, payloads := range [][]string{{"\x40\x01" + rest}, {"\x62\x01\xa0" + rest[:3], "\x62\x01\x60" + rest[3:]}} {
+		v := newVideo(encoding{video: true, name: "H265", rate: 90000}).(*video)
+		var units [][]byte
+		for i, payload := range payloads {
+			units, _ = v.split(rtp.Packet{Header: rtp.Header{SequenceNumber: uint16(i)}, Payload: []byte(payload)})
+		}
+		if got, want := fmt.Sprintf("%x", units), "[40010c 420155]"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }
 
 func moved(location string) string {

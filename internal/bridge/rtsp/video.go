@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph264"
+	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph265"
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h265"
 	"github.com/pion/rtp"
@@ -29,6 +30,7 @@ type video struct {
 	format    *bridge.Format
 	assembler *frames.Assembler
 	h264      rtph264.Decoder
+	h265      rtph265.Decoder
 	previous  rtp.Header
 	seq       uint64 // last number given to the assembler
 	lastFrame uint32 // the timestamp of the last picture with a marker
@@ -67,7 +69,7 @@ func trimStartCode(nal []byte) []byte {
 // their setting. The SPS of H264 and the VPS of H265 each have a header that the other codec does not use.
 func detectCodec(e encoding, payload []byte) string {
 	const h264Profiles, h265VPS = "\x42\x4d\x58\x64\x6e\x7a\xf4", "\x40\x01\x0c"
-	if !e.video || e.name == frames.VP8 || e.name == frames.VP9 || e.name == frames.AV1 {
+	if !e.video || e.name == frames.VP8 || e.name == frames.VP9 || e.name == frames.AV1 || e.name == transportStreamName {
 		return e.name
 	}
 	payload = trimStartCode(payload)
@@ -139,19 +141,27 @@ func (v *video) precedesPicture(payload []byte) bool {
 	return false
 }
 
-// split returns the payload or, for H264, the NAL units that it completes. Some cameras send
-// several as one, with start codes between them. ok is false for a damaged packet.
+// split returns the payload or, for H264 and H265, the NAL units that it completes. Some cameras
+// send several as one, with start codes between them. ok is false for a damaged packet.
 func (v *video) split(p rtp.Packet) (payloads [][]byte, ok bool) {
-	if v.format.Codec == frames.H264 || v.format.Codec == frames.H265 {
-		p.Payload = trimStartCode(p.Payload)
+	if v.format.Codec != frames.H264 && v.format.Codec != frames.H265 {
+		return [][]byte{p.Payload}, true
 	}
-	if v.format.Codec != frames.H264 || len(p.Payload) == 0 {
+	p.Payload = trimStartCode(p.Payload)
+	if len(p.Payload) == 0 {
 		return [][]byte{p.Payload}, true
 	}
 	if p.Timestamp != v.previous.Timestamp {
-		v.h264 = rtph264.Decoder{} // it does not limit the number of its fragments
+		v.h264, v.h265 = rtph264.Decoder{}, rtph265.Decoder{} // they do not limit the number of their fragments
 	}
 	p.Marker = true // the assembler finds the end of the frame
+	if v.format.Codec == frames.H265 {
+		if nalu.H265Type(p.Payload) < h265.NALUType_AggregationUnit { // the decoder splits only fragmented units
+			return slices.Collect(nalu.AnnexB(append([]byte(nalu.StartCode), p.Payload...))), true
+		}
+		payloads, err := v.h265.Decode(&p)
+		return payloads, err == nil || errors.Is(err, rtph265.ErrMorePacketsNeeded)
+	}
 	payloads, err := v.h264.Decode(&p)
 	return payloads, err == nil || errors.Is(err, rtph264.ErrMorePacketsNeeded)
 }

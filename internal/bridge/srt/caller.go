@@ -17,6 +17,7 @@ import (
 	"github.com/datarhei/gosrt/packet"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
 )
 
 // handshakeInterval is the time after which a caller repeats a handshake.
@@ -26,6 +27,7 @@ const handshakeInterval = 250 * time.Millisecond
 type options struct {
 	streamID, passphrase string
 	latency              time.Duration
+	keyLength            int // in bytes; 0 for the default
 }
 
 func parseOptions(to bridge.Remote) (options, error) {
@@ -43,6 +45,8 @@ func parseOptions(to bridge.Remote) (options, error) {
 			o.streamID = value
 		case "passphrase":
 			o.passphrase = value
+		case "pbkeylen":
+			o.keyLength = map[string]int{"24": 24, "32": 32}[value]
 		case "mode":
 			if value != "caller" {
 				return o, errors.New("the SRT mode must be caller")
@@ -87,7 +91,7 @@ func call(ctx context.Context, conn net.Conn, o options) (*sender, error) {
 	if o.passphrase != "" {
 		request.HasKM, request.SRTKM = true, &packet.CIFKeyMaterialExtension{}
 		// The server may advertise a key length, in units of 8 bytes.
-		s.keys, err = crypto.New(8 * int(min(max(response.EncryptionField, 2), 4)))
+		s.keys, err = crypto.New(max(o.keyLength, 8*int(min(max(response.EncryptionField, 2), 4))))
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +104,7 @@ func call(ctx context.Context, conn net.Conn, o options) (*sender, error) {
 	}
 	const overhead = 28 + headerSize // SRT counts the headers of IPv4 and UDP
 	s.peer.id, s.window = response.SRTSocketId, int(min(response.MaxFlowWindowSize, windowSize))
-	s.payloadSize = (int(min(response.MaxTransmissionUnitSize, mtu)) - overhead) / tsPacketSize * tsPacketSize
+	s.payloadSize = (int(min(response.MaxTransmissionUnitSize, mtu)) - overhead) / ts.PacketSize * ts.PacketSize
 	switch {
 	case response.HasKM != request.HasKM || response.HasKM && response.SRTKM.Wrap == nil:
 		err = bridge.ErrUnauthorized

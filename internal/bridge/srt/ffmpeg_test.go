@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -98,8 +99,8 @@ func testCodecs(t *testing.T, ffmpeg string) {
 		{"-c:a ac3", "MPEG-2", "AC-3", 0, 0, 0},
 		{"-c:v mjpeg -c:a aac -ac 4 -aac_pce 1", "unknown video", "unreadable audio", 0, 0, 0},
 	} {
-		all := must(demux(encode(t, ffmpeg, c.args), 1316))
-		video, audio := ofKind(all, true), ofKind(all, false)
+		all := must(demux(encode(t, ffmpeg, c.args)))
+		video, audio := frametest.OfKind(all, true), frametest.OfKind(all, false)
 		if len(video) != 25 || len(audio) == 0 || len(audio)*c.samples < c.rate {
 			t.Fatalf("%s: got %d video and %d audio frames, want a second", c.args, len(video), len(audio))
 		}
@@ -141,8 +142,8 @@ func testPublishes(t *testing.T, ffmpeg string) {
 		"streamid=publish:a/b:k&pbkeylen=32&kmrefreshrate=50&kmpreannounce=20": l.Addr().String(),
 	} {
 		e, _, wait := publish(address, query)
-		r, all := must(e.Accept()), must(demux(source, 1316))
-		for want := map[bool][]bridge.Frame{true: ofKind(all, true), false: ofKind(all, false)}; len(want[true])+len(want[false]) > 0; {
+		r, all := must(e.Accept()), must(demux(source))
+		for want := map[bool][]bridge.Frame{true: frametest.OfKind(all, true), false: frametest.OfKind(all, false)}; len(want[true])+len(want[false]) > 0; {
 			f := must(r.Read())
 			if rest := want[f.Format.Video]; len(rest) > 0 {
 				want[f.Format.Video] = rest[1:]
@@ -166,16 +167,16 @@ func TestFFmpegReceives(t *testing.T) { withFFmpegs(t, testReceives) }
 func testReceives(t *testing.T, ffmpeg string) {
 	t.Helper()
 	for _, codec := range []string{"aac", "libopus"} {
-		all, address := must(demux(encode(t, ffmpeg, "-c:v libx264 -crf 1 -c:a "+codec), 1316)), testenv.FreeAddress(t)
+		all, address := must(demux(encode(t, ffmpeg, "-c:v libx264 -crf 1 -c:a "+codec))), testenv.FreeAddress(t)
 		out, log, _ := start(t, ffmpeg, "-analyzeduration 500000 -threads 1 -i srt://"+address+"?mode=listener&tlpktdrop=0&pbkeylen=24&passphrase="+passphrase+
 			" -fps_mode passthrough -flush_packets 1 -f framecrc -")
 		testwait.Eventually(t, "ffmpeg listens", func() bool { // its start must not count towards the timeout of Push
 			return bytes.Contains(must(os.ReadFile("/proc/net/udp")), fmt.Appendf(nil, ":%04X 00000000:0000", netip.MustParseAddrPort(address).Port()))
 		})
-		d, audio := resolver{address: lossyProxy(t, address)}, ofKind(all, false)
-		_, err := Push(t.Context(), d, remote("", "wrong-passphrase"), audio[0].Format, h264Format)
+		d, audio := resolver{address: lossyProxy(t, address)}, frametest.OfKind(all, false)
+		_, err := Push(t.Context(), d, remote("", "wrong-passphrase"), audio[0].Format, frametest.H264)
 		wantError(t, err, bridge.ErrUnauthorized)
-		w := must(Push(t.Context(), resolver{address: lossyProxy(t, address)}, remote("streamid=a", passphrase), audio[0].Format, h264Format))
+		w := must(Push(t.Context(), resolver{address: lossyProxy(t, address)}, remote("streamid=a", passphrase), audio[0].Format, frametest.H264))
 		t.Cleanup(func() { w.Close() })
 		for round := range 3 { // the last one displaces what ffmpeg buffers
 			for _, f := range all {

@@ -1,15 +1,12 @@
 package srt
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
 	"net/url"
-	"reflect"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -19,19 +16,15 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 	"github.com/sluicemedia/sluice/internal/test/memnet"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
-	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const passphrase = "marker-passphrase"
-
-var (
-	h264Format = &bridge.Format{Video: true, Codec: frames.H264}
-	aacFormat  = &bridge.Format{Codec: bridge.AAC, Rate: 48000, Channels: 2, Config: []byte{0x11, 0x90}}
-)
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -47,38 +40,21 @@ func wantError(t testing.TB, got, want error) {
 	}
 }
 
-// videoFrame returns keyframe number i, which has size bytes.
-func videoFrame(i, size int) bridge.Frame {
-	data := append(binary.BigEndian.AppendUint32(nil, uint32(size-4)), 0x65)
-	at := time.Duration(i) * 40 * time.Millisecond
-	return bridge.Frame{Format: h264Format, PTS: at, DTS: at, Key: true, Data: append(data, bytes.Repeat([]byte{byte(i) | 0x80}, size-5)...)}
-}
-
-// clip returns n video frames, each followed by an audio frame.
-func clip(n int) (all []bridge.Frame) {
-	for i := range n {
-		v := videoFrame(i, 3000)
-		all = append(all, v, bridge.Frame{Format: aacFormat, PTS: v.PTS, DTS: v.PTS, Data: v.Data[5:300]})
-	}
-	return all
-}
-
-func ofKind(all []bridge.Frame, video bool) (some []bridge.Frame) {
+func mux(all []bridge.Frame) (b []byte) {
+	m := must(ts.NewMuxer(frametest.AAC, frametest.H264))
 	for _, f := range all {
-		if f.Format.Video == video {
-			some = append(some, f)
-		}
+		b = append(b, must(m.Mux(f))...)
 	}
-	return some
+	return b
 }
 
-func wantFrames(t testing.TB, got, want []bridge.Frame) {
-	t.Helper()
-	for _, video := range []bool{true, false} {
-		if g, w := ofKind(got, video), ofKind(want, video); !reflect.DeepEqual(g, w) {
-			t.Fatalf("video=%t: got %d frames that differ from the %d wanted", video, len(g), len(w))
-		}
+func demux(b []byte) (all []bridge.Frame, err error) {
+	var d ts.Demuxer
+	err = d.End(d.Write(b))
+	for f, ok := d.Next(); ok; f, ok = d.Next() {
+		all = append(all, f)
 	}
+	return all, err
 }
 
 // result is what an encoder sent.
@@ -141,7 +117,7 @@ func (s *simulation) dialFrom(host byte, o options) (*writer, error) {
 		return nil, err
 	}
 	s.Cleanup(to.close)
-	return &writer{must(newMuxer(aacFormat, h264Format)), to}, nil
+	return &writer{must(ts.NewMuxer(frametest.AAC, frametest.H264)), to}, nil
 }
 
 // play writes frames at their pace.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 )
 
 var plain = options{streamID: "publish:room:marker-key"}
@@ -62,14 +63,14 @@ func TestLossAndSlowDecision(t *testing.T) {
 			handle, results := collect(3 * time.Second)
 			serve(s, s.listener, handle)
 			s.client.SetLoss(0.2)
-			w := must(s.dial(options{plain.streamID, passphrase, 4 * time.Second}))
-			s.play(w, clip(25))
+			w := must(s.dial(options{streamID: plain.streamID, passphrase: passphrase, latency: 4 * time.Second}))
+			s.play(w, frametest.Clip(25))
 			s.client.SetLoss(0)
 			time.Sleep(2 * time.Second)
 			w.Close()
 			got := <-results
 			wantError(s, got.err, io.EOF)
-			wantFrames(s, got.frames, clip(25))
+			frametest.Want(s, got.frames, frametest.Clip(25))
 			time.Sleep(time.Minute)
 			if len(results) > 0 {
 				s.Error("a repeated handshake became another request")
@@ -86,7 +87,7 @@ func TestDefaultLatencyRepairsLoss(t *testing.T) {
 		w := must(s.dial(plain))
 		var all []bridge.Frame
 		for i := range 450 { // 10 Mbit/s, and more than a window
-			all = append(all, videoFrame(i, 25000))
+			all = append(all, frametest.Video(i, 25000))
 		}
 		s.client.SetLoss(0.05)
 		s.play(w, all)
@@ -125,9 +126,9 @@ func TestRefusals(t *testing.T) {
 		{"", options{streamID: "read:marker"}, 0, 1400, false, "stream ID must"},
 		{"", options{}, 0, 1400, false, "--srt-default-stream-id"},
 		{"", options{streamID: plain.streamID + strings.Repeat("k", 512)}, 0, 1400, false, "512 bytes"},
-		{"", options{plain.streamID, passphrase, 0}, 0, 1011, true, "has none"},
+		{"", options{streamID: plain.streamID, passphrase: passphrase, latency: 0}, 0, 1011, true, "has none"},
 		{passphrase, plain, 0, 1011, true, "is required"},
-		{passphrase, options{plain.streamID, passphrase + "x", 0}, 0, 1010, true, "is wrong"},
+		{passphrase, options{streamID: plain.streamID, passphrase: passphrase + "x", latency: 0}, 0, 1010, true, "is wrong"},
 	} {
 		simulate(t, 1, Config{Passphrase: c.required}, func(s *simulation) {
 			serve(s, s.listener, func(e bridge.Encoder) { e.Refuse(c.status, "") })
@@ -148,7 +149,7 @@ func TestWrongPassphrasesAreLimited(t *testing.T) {
 	simulate(t, 1, Config{Passphrase: passphrase, WrongPassphrase: count}, func(s *simulation) {
 		serve(s, s.listener, func(e bridge.Encoder) { e.Refuse(409, "") })
 		try := func(host byte, secret, code string, counted int32) {
-			_, err := s.dialFrom(host, options{plain.streamID, secret, 0})
+			_, err := s.dialFrom(host, options{streamID: plain.streamID, passphrase: secret, latency: 0})
 			if !strings.HasSuffix(fmt.Sprint(err), code) || failures.Load() != counted {
 				s.Errorf("got %v after %d failures, want %s after %d", err, failures.Load(), code, counted)
 			}
@@ -210,23 +211,23 @@ func TestEndOfConnection(t *testing.T) {
 		"outage":          {func(s *simulation, _ *writer) { s.client.SetLoss(1) }, bridge.SilenceTimeout, os.ErrDeadlineExceeded, os.ErrDeadlineExceeded},
 		"listener closed": {func(s *simulation, _ *writer) { s.listener.Close() }, 0, net.ErrClosed, io.ErrClosedPipe},
 		"writer closed":   {func(_ *simulation, w *writer) { w.Close() }, 0, io.EOF, net.ErrClosed},
-		"not MPEG-TS":     {func(_ *simulation, w *writer) { _ = w.to.write(make([]byte, maxGarbage+1)) }, 0, bridge.ErrMalformed, io.ErrClosedPipe},
-		"clear text":      {func(s *simulation, w *writer) { w.to.keys = nil; s.play(w, clip(3)); w.Close() }, 0, io.EOF, net.ErrClosed},
+		"not MPEG-TS":     {func(_ *simulation, w *writer) { _ = w.to.write(make([]byte, 64<<10+1)) }, 0, bridge.ErrMalformed, io.ErrClosedPipe},
+		"clear text":      {func(s *simulation, w *writer) { w.to.keys = nil; s.play(w, frametest.Clip(3)); w.Close() }, 0, io.EOF, net.ErrClosed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 1, Config{Passphrase: passphrase}, func(s *simulation) {
 				handle, results := collect(0)
 				serve(s, s.listener, handle)
-				w, start := must(s.dial(options{plain.streamID, passphrase, 0})), time.Now()
+				w, start := must(s.dial(options{streamID: plain.streamID, passphrase: passphrase, latency: 0})), time.Now()
 				c.act(s, w)
 				got := <-results
 				wantError(s, got.err, c.read)
-				wantFrames(s, got.frames, nil)
+				frametest.Want(s, got.frames, nil)
 				if took := time.Since(start).Round(time.Second); took != c.after {
 					s.Errorf("ended after %v, want %v", took, c.after)
 				}
 				time.Sleep(time.Second)
-				wantError(s, w.Write(videoFrame(0, 10)), c.write)
+				wantError(s, w.Write(frametest.Video(0, 10)), c.write)
 			})
 		})
 	}

@@ -7,19 +7,20 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
 )
 
 // Push connects to an SRT listener, to send H264 and AAC or Opus. Either format may be nil, and
 // ctx bounds only the setup.
 //
-// The URL's query may have streamid, latency and passphrase, which to.Secret overrides. A latency
+// The URL's query may have streamid, latency, pbkeylen and passphrase, which to.Secret overrides. A latency
 // is in milliseconds, or in microseconds if it is above 8000.
 func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *bridge.Format) (bridge.Writer, error) {
 	o, err := parseOptions(to)
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMuxer(audio, video)
+	m, err := ts.NewMuxer(audio, video)
 	if err != nil {
 		return nil, err
 	}
@@ -41,12 +42,12 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 }
 
 type writer struct {
-	muxer *muxer
+	muxer *ts.Muxer
 	to    *sender
 }
 
 func (w *writer) Write(f bridge.Frame) error {
-	b, err := w.muxer.mux(f)
+	b, err := w.muxer.Mux(f)
 	if err != nil {
 		return fmt.Errorf("write MPEG-TS: %w", err)
 	}

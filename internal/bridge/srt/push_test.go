@@ -11,15 +11,17 @@ import (
 	gosrt "github.com/datarhei/gosrt"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestOptions(t *testing.T) {
 	for query, want := range map[string]options{
-		"":                                   {latency: defaultLatency},
-		"streamid=#!::r=a,s=b+c&latency=500": {"#!::r=a,s=b+c", "", 500 * time.Millisecond},
-		"streamid=%23a&latency=2000000&mode=caller&passphrase=" + passphrase: {"#a", passphrase, 2 * time.Second},
+		"": {latency: defaultLatency},
+		"streamid=#!::r=a,s=b+c&latency=500&pbkeylen=32":                     {"#!::r=a,s=b+c", "", 500 * time.Millisecond, 32},
+		"streamid=%23a&latency=2000000&mode=caller&passphrase=" + passphrase: {"#a", passphrase, 2 * time.Second, 0},
 	} {
 		if got, err := parseOptions(remote(query, "")); err != nil || got != want {
 			t.Errorf("%q: got %v, %v, want %v", query, got, err, want)
@@ -43,10 +45,10 @@ func FuzzOptions(f *testing.F) {
 }
 
 func TestPushFailures(t *testing.T) {
-	_, err := Push(t.Context(), resolver{}, remote("", ""), nil, h264Format)
+	_, err := Push(t.Context(), resolver{}, remote("", ""), nil, frametest.H264)
 	wantError(t, err, bridge.ErrAddress)
 	_, err = Push(t.Context(), resolver{}, remote("", ""), &bridge.Format{Codec: bridge.MP3}, nil)
-	wantError(t, err, errCodec)
+	wantError(t, err, ts.ErrCodec)
 	simulate(t, 1, Config{}, func(s *simulation) {
 		_, err := s.dial(plain)
 		wantError(s, err, context.DeadlineExceeded)
@@ -70,19 +72,19 @@ func TestPushToGosrt(t *testing.T) {
 		}
 	}()
 	d := resolver{address: l.Addr().String()}
-	_, err := Push(t.Context(), d, remote("streamid=wrong", passphrase), aacFormat, h264Format)
+	_, err := Push(t.Context(), d, remote("streamid=wrong", passphrase), frametest.AAC, frametest.H264)
 	wantError(t, err, bridge.ErrUnauthorized)
-	w := must(Push(t.Context(), d, remote("streamid=right&passphrase=overridden", passphrase), aacFormat, h264Format))
+	w := must(Push(t.Context(), d, remote("streamid=right&passphrase=overridden", passphrase), frametest.AAC, frametest.H264))
 	defer w.Close()
 	conn := <-conns
-	for _, f := range clip(3) {
+	for _, f := range frametest.Clip(3) {
 		wantError(t, w.Write(f), nil)
 	}
-	b := make([]byte, len(mux(clip(3))))
+	b := make([]byte, len(mux(frametest.Clip(3))))
 	n := must(conn.Read(b))
 	if n != 1316 {
 		t.Errorf("got a payload of %d bytes, want 1316", n)
 	}
 	must(io.ReadFull(conn, b[n:]))
-	wantFrames(t, must(demux(b, 1316)), clip(3))
+	frametest.Want(t, must(demux(b)), frametest.Clip(3))
 }

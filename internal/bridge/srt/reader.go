@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
 )
 
 // reader implements bridge.Reader. Packets that yield no frame count as silence.
 type reader struct {
 	from     *receiver
-	demuxer  demuxer
+	demuxer  ts.Demuxer
 	silence  *time.Timer
 	reported int   // bytes of demuxer
 	err      error // returned after the remaining frames
@@ -24,7 +25,7 @@ func (r *reader) Read() (bridge.Frame, error) {
 	}
 	r.silence.Reset(bridge.SilenceTimeout)
 	for !isClosed(r.from.closed) {
-		if f, ok := r.demuxer.next(); ok {
+		if f, ok := r.demuxer.Next(); ok {
 			return f, nil
 		}
 		if r.err != nil {
@@ -33,26 +34,21 @@ func (r *reader) Read() (bridge.Frame, error) {
 		select {
 		case p, ok := <-r.from.out:
 			if ok {
-				r.err = r.demuxer.write(p.Data())
+				r.err = r.demuxer.Write(p.Data())
 				p.Decommission()
-				r.from.account(&r.reported, r.demuxer.size())
+				r.from.account(&r.reported, r.demuxer.Size())
 			} else {
-				r.err = r.demuxer.end(io.EOF)
+				r.err = r.demuxer.End(io.EOF)
 			}
 		case <-r.silence.C:
-			r.err = r.demuxer.end(os.ErrDeadlineExceeded)
+			r.err = r.demuxer.End(os.ErrDeadlineExceeded)
 		}
 	}
 	return bridge.Frame{}, net.ErrClosed
 }
 
 // Announced implements bridge.Announcer, by the program map.
-func (r *reader) Announced() (kinds bridge.Tracks) {
-	for _, t := range r.demuxer.tracks {
-		kinds.Audio, kinds.Video = kinds.Audio || !t.video, kinds.Video || t.video
-	}
-	return kinds
-}
+func (r *reader) Announced() bridge.Tracks { return r.demuxer.Announced() }
 
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) { r.from.report.Store(&report) }
@@ -63,4 +59,4 @@ func (r *reader) Close() error {
 }
 
 // Release implements bridge.Releaser.
-func (r *reader) Release() { r.demuxer = demuxer{} }
+func (r *reader) Release() { r.demuxer = ts.Demuxer{} }

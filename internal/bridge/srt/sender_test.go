@@ -9,6 +9,8 @@ import (
 	"github.com/datarhei/gosrt/packet"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/bridge/ts"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 )
 
 // lossyConn loses all NAKs, and the first transmission of the messages from first to last.
@@ -41,14 +43,14 @@ func TestSenderRepeatsUnrequestedPackets(t *testing.T) {
 				handle, results := collect(0)
 				serve(s, s.listener, handle)
 				conn := connected{must(s.client.ListenUDP(netip.MustParseAddrPort("127.0.0.1:0"))), s.listener.Addr()}
-				w := &writer{must(newMuxer(aacFormat, h264Format)), must(call(s.Context(), lossyConn{conn, 10, 9 + lost}, plain))}
-				sent := clip(50)
+				w := &writer{must(ts.NewMuxer(frametest.AAC, frametest.H264)), must(call(s.Context(), lossyConn{conn, 10, 9 + lost}, plain))}
+				sent := frametest.Clip(50)
 				for _, f := range sent {
 					wantError(s, w.Write(f), nil)
 				}
 				time.Sleep(bridge.SilenceTimeout / 4)
 				wantError(s, w.Close(), nil)
-				wantFrames(s, (<-results).frames, sent)
+				frametest.Want(s, (<-results).frames, sent)
 			})
 		})
 	}

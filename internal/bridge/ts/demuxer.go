@@ -1,4 +1,5 @@
-package srt
+// Package ts reads and writes MPEG-TS, which SRT and some RTSP servers carry.
+package ts
 
 import (
 	"cmp"
@@ -11,8 +12,9 @@ import (
 )
 
 const (
-	tsPacketSize = 188
-	syncByte     = 0x47
+	// PacketSize is the bytes of a transport stream packet.
+	PacketSize = 188
+	syncByte   = 0x47
 	// Limits in bytes of what precedes the first program map: packets, and anything else.
 	maxEarly   = 4 << 20
 	maxGarbage = 64 << 10
@@ -26,9 +28,9 @@ var (
 	errTooLarge = fmt.Errorf("%w: a video frame exceeds 8 MiB, or an audio packet 128 KiB", bridge.ErrMalformed)
 )
 
-// demuxer extracts the first audio and video track of the first program from MPEG-TS (ISO/IEC
+// Demuxer extracts one audio and one video track of the first program from MPEG-TS (ISO/IEC
 // 13818-1). Unlike astits, it stores nothing of other PIDs and limits the rest. The zero value is ready.
-type demuxer struct {
+type Demuxer struct {
 	rest    []byte // an incomplete packet
 	synced  bool
 	garbage int
@@ -44,8 +46,8 @@ type demuxer struct {
 	err    error
 }
 
-// size returns the bytes of the buffers that can be large.
-func (d *demuxer) size() int {
+// Size returns the bytes of the buffers that can be large.
+func (d *Demuxer) Size() int {
 	n := d.early.Cap()
 	for _, t := range d.tracks {
 		n += t.data.Cap()
@@ -53,8 +55,8 @@ func (d *demuxer) size() int {
 	return n
 }
 
-// tsPacket is a transport stream packet that has a payload.
-type tsPacket struct {
+// packet is a transport stream packet that has a payload.
+type packet struct {
 	pid           uint16
 	counter       byte
 	start         bool // a PES packet or section begins
@@ -64,28 +66,28 @@ type tsPacket struct {
 }
 
 // startsVideo reports whether a PES packet with the stream ID of video begins (table 2-22).
-func (p tsPacket) startsVideo() bool {
+func (p packet) startsVideo() bool {
 	return p.start && len(p.payload) > 3 && string(p.payload[:3]) == startCode && p.payload[3]&0xf0 == 0xe0
 }
 
-// write takes the next bytes of the stream. The caller then calls next until it has no frame.
-func (d *demuxer) write(b []byte) error {
+// Write takes the next bytes of the stream. The caller then calls Next until it has no frame.
+func (d *Demuxer) Write(b []byte) error {
 	if len(d.rest) > 0 {
 		b = slices.Concat(d.rest, b)
 	}
 	for len(b) > 0 && d.err == nil {
-		d.synced = b[0] == syncByte && (d.synced || len(b) <= tsPacketSize || b[tsPacketSize] == syncByte)
+		d.synced = b[0] == syncByte && (d.synced || len(b) <= PacketSize || b[PacketSize] == syncByte)
 		if !d.synced {
 			b = b[1:]
 			d.garbage++
 			continue
 		}
-		if len(b) < tsPacketSize {
+		if len(b) < PacketSize {
 			d.synced = false // the sync byte may be part of garbage
 			break
 		}
-		d.route(b[:tsPacketSize])
-		b = b[tsPacketSize:]
+		d.route(b[:PacketSize])
+		b = b[PacketSize:]
 	}
 	d.rest = append(d.rest[:0], b...)
 	if d.tracks == nil && (d.garbage > maxGarbage || d.early.Len() > maxEarly) {
@@ -94,8 +96,8 @@ func (d *demuxer) write(b []byte) error {
 	return d.err
 }
 
-// end completes the last frames. It returns cause, unless the stream was malformed.
-func (d *demuxer) end(cause error) error {
+// End completes the last frames. It returns cause, unless the stream was malformed.
+func (d *Demuxer) End(cause error) error {
 	if d.tracks == nil && d.garbage+d.early.Len()+len(d.rest) > 0 {
 		return errNotTS
 	}
@@ -105,7 +107,16 @@ func (d *demuxer) end(cause error) error {
 	return cmp.Or(d.err, cause)
 }
 
-func (d *demuxer) next() (f bridge.Frame, ok bool) {
+// Announced returns the tracks of the program map.
+func (d *Demuxer) Announced() (kinds bridge.Tracks) {
+	for _, t := range d.tracks {
+		kinds.Audio, kinds.Video = kinds.Audio || !t.video, kinds.Video || t.video
+	}
+	return kinds
+}
+
+// Next removes and returns the oldest complete frame.
+func (d *Demuxer) Next() (f bridge.Frame, ok bool) {
 	if len(d.frames) == 0 {
 		return f, false
 	}
@@ -114,8 +125,8 @@ func (d *demuxer) next() (f bridge.Frame, ok bool) {
 	return f, true
 }
 
-func (d *demuxer) route(b []byte) {
-	switch p, ok := parseTSPacket(b); {
+func (d *Demuxer) route(b []byte) {
+	switch p, ok := parsePacket(b); {
 	case d.err != nil:
 	case ok && p.pid == 0:
 		d.pat.write(p, d.readPAT)
@@ -123,8 +134,8 @@ func (d *demuxer) route(b []byte) {
 		d.pmt.write(p, d.readPMT)
 		if early := d.early; d.tracks != nil {
 			d.early = bridge.Partial{}
-			for packet := range slices.Chunk(early.Bytes(), tsPacketSize) {
-				d.route(packet)
+			for stored := range slices.Chunk(early.Bytes(), PacketSize) {
+				d.route(stored)
 			}
 		}
 	case ok && p.startsVideo() && slices.Contains(d.unknown, p.pid):
@@ -142,12 +153,12 @@ func (d *demuxer) route(b []byte) {
 	}
 }
 
-// parseTSPacket is not ok for a packet that is damaged, scrambled or empty (section 2.4.3.2).
-func parseTSPacket(b []byte) (p tsPacket, ok bool) {
-	p = tsPacket{pid: readPID(b[1:]), counter: b[3] & 0x0f, start: b[1]&0x40 != 0, payload: b[4:]}
+// parsePacket is not ok for a packet that is damaged, scrambled or empty (section 2.4.3.2).
+func parsePacket(b []byte) (p packet, ok bool) {
+	p = packet{pid: readPID(b[1:]), counter: b[3] & 0x0f, start: b[1]&0x40 != 0, payload: b[4:]}
 	if b[3]&0x20 != 0 { // an adaptation field
 		length, flags, used := int(b[4]), b[5], 1
-		if 5+length >= tsPacketSize {
+		if 5+length >= PacketSize {
 			return p, false
 		}
 		if length == 0 {

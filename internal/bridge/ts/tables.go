@@ -1,4 +1,4 @@
-package srt
+package ts
 
 import (
 	"encoding/binary"
@@ -13,7 +13,7 @@ import (
 type section struct{ data []byte }
 
 // write calls read with each intact section that applies now. It has at least 8 bytes, and no CRC.
-func (s *section) write(p tsPacket, read func([]byte)) {
+func (s *section) write(p packet, read func([]byte)) {
 	tail, head := p.payload, []byte(nil)
 	if p.start {
 		pointer := min(1+int(tail[0]), len(tail))
@@ -57,7 +57,7 @@ func readPID(b []byte) uint16 { return binary.BigEndian.Uint16(b) & 0x1fff }
 func readLength(b []byte) int { return int(binary.BigEndian.Uint16(b) & 0x0fff) }
 
 // readPAT selects the first program of the program association table.
-func (d *demuxer) readPAT(b []byte) {
+func (d *Demuxer) readPAT(b []byte) {
 	if table, number := b[0], b[6]; table != 0 || number != 0 {
 		return
 	}
@@ -69,8 +69,9 @@ func (d *demuxer) readPAT(b []byte) {
 	}
 }
 
-// readPMT selects the tracks of a program map table. Unchanged ones keep their state.
-func (d *demuxer) readPMT(b []byte) {
+// readPMT selects the first supported track of each kind in a program map table, or else the
+// first. Unchanged ones keep their state.
+func (d *Demuxer) readPMT(b []byte) {
 	if b[0] != 2 || len(b) < 12 || binary.BigEndian.Uint16(b[3:]) != d.program {
 		return
 	}
@@ -85,6 +86,9 @@ func (d *demuxer) readPMT(b []byte) {
 			if i := slices.IndexFunc(d.tracks, func(t *track) bool { return t.pid == s.pid && t.codec == unknownVideo }); i >= 0 {
 				s = d.tracks[i].stream
 			}
+		}
+		if s.isSupported() {
+			tracks = slices.DeleteFunc(tracks, func(t *track) bool { return t.video == s.video && !t.isSupported() })
 		}
 		if s.codec == "" || slices.ContainsFunc(tracks, func(t *track) bool { return t.video == s.video }) {
 			continue
@@ -114,6 +118,10 @@ type stream struct {
 	codec    string // "" if it is neither audio nor video
 	latm     bool   // of AAC
 	channels int    // of Opus
+}
+
+func (s stream) isSupported() bool {
+	return slices.Contains([]string{frames.H264, frames.H265, bridge.AAC, bridge.MP3, frames.Opus}, s.codec)
 }
 
 func describe(streamType byte, descriptors []byte) stream {

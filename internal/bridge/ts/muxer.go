@@ -1,4 +1,4 @@
-package srt
+package ts
 
 import (
 	"bytes"
@@ -16,21 +16,23 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-var errCodec = errors.New("SRT sends only H264, and AAC or Opus, as announced at the start")
+// ErrCodec means that a Muxer cannot write a format.
+var ErrCodec = errors.New("SRT sends only H264, and AAC or Opus, as announced at the start")
 
-// muxer turns frames into MPEG-TS.
-type muxer struct {
+// Muxer turns frames into MPEG-TS.
+type Muxer struct {
 	writer       mpegts.Writer
 	buffer       bytes.Buffer
 	audio, video mpegts.Track // without a Codec if absent
 }
 
-func newMuxer(audio, video *bridge.Format) (*muxer, error) {
-	m := &muxer{}
+// NewMuxer returns a Muxer for two formats, either of which may be nil.
+func NewMuxer(audio, video *bridge.Format) (*Muxer, error) {
+	m := &Muxer{}
 	m.writer.W = &m.buffer
 	if video != nil {
 		if video.Codec != frames.H264 {
-			return nil, errCodec
+			return nil, ErrCodec
 		}
 		m.video.Codec = &codecs.H264{}
 		m.writer.Tracks = append(m.writer.Tracks, &m.video)
@@ -42,15 +44,15 @@ func newMuxer(audio, video *bridge.Format) (*muxer, error) {
 		case frames.Opus:
 			m.audio.Codec = &codecs.Opus{Desc: &substructs.OpusAudioDescriptor{ChannelConfigCode: 2}}
 		default:
-			return nil, errCodec
+			return nil, ErrCodec
 		}
 		m.writer.Tracks = append(m.writer.Tracks, &m.audio)
 	}
 	return m, m.writer.Initialize()
 }
 
-// mux returns the packets of a frame, which are valid until the next call.
-func (m *muxer) mux(f bridge.Frame) (b []byte, err error) {
+// Mux returns the packets of a frame, which are valid until the next call.
+func (m *Muxer) Mux(f bridge.Frame) (b []byte, err error) {
 	m.buffer.Reset()
 	aac, isAAC := m.audio.Codec.(*codecs.MPEG4Audio)
 	switch {
@@ -63,13 +65,13 @@ func (m *muxer) mux(f bridge.Frame) (b []byte, err error) {
 	case f.Format.Codec == frames.Opus && m.audio.Codec != nil && !isAAC:
 		err = m.writer.WriteOpus(&m.audio, ticks(f.PTS), [][]byte{f.Data})
 	default:
-		err = errCodec
+		err = ErrCodec
 	}
 	return m.buffer.Bytes(), err
 }
 
 // writeVideo splits the frame itself, because mediacommon limits the number of slices.
-func (m *muxer) writeVideo(f bridge.Frame) error {
+func (m *Muxer) writeVideo(f bridge.Frame) error {
 	var units [][]byte
 	for b := f.Data; len(b) > 0; {
 		unit, rest, ok := nalu.Cut(b)

@@ -1,4 +1,4 @@
-package srt
+package ts
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ const (
 // track assembles the PES packets of one PID into frames. It drops a frame that lacks a packet.
 type track struct {
 	stream
-	demuxer *demuxer
+	demuxer *Demuxer
 	format  *bridge.Format
 	audio   audioSplitter
 
@@ -34,17 +34,18 @@ type track struct {
 	data     bridge.Partial
 	pts, dts time.Duration
 	untimed  bool // the PES packet has no PTS
+	cadence  cadence
 
 	// Only the next frame proves that a video frame has ended. To save that delay, the end of a PES
 	// packet, seen by its length or by stuffing, is trusted once it was right and until it is wrong.
 	atEnd, endWasRight, endWasWrong bool
 }
 
-func newTrack(d *demuxer, s stream) *track {
+func newTrack(d *Demuxer, s stream) *track {
 	return &track{stream: s, demuxer: d, format: &bridge.Format{Video: s.video, Codec: s.codec}, audio: audioSplitter{stream: s}}
 }
 
-func (t *track) write(p tsPacket) {
+func (t *track) write(p packet) {
 	if !t.checkCounter(p) {
 		return
 	}
@@ -58,7 +59,7 @@ func (t *track) write(p tsPacket) {
 			return
 		}
 		n := 9 + int(t.header[8])
-		t.begin(t.header[:n])
+		t.begin(t.header[:n], t.header[n:])
 		t.inHeader, b = false, t.header[n:]
 	}
 	t.endWasWrong = t.endWasWrong || t.atEnd
@@ -82,7 +83,7 @@ func (t *track) write(p tsPacket) {
 }
 
 // checkCounter handles a loss before p, and returns false if p is a duplicate.
-func (t *track) checkCounter(p tsPacket) bool {
+func (t *track) checkCounter(p packet) bool {
 	if p.counter == t.counter && bytes.Equal(p.payload, t.previous) {
 		return false
 	}
@@ -102,7 +103,7 @@ func (t *track) discard() {
 }
 
 // begin reads a PES header (ISO/IEC 13818-1 section 2.4.3.6).
-func (t *track) begin(h []byte) {
+func (t *track) begin(h, payload []byte) {
 	if string(h[:3]) != startCode {
 		t.discard()
 		return
@@ -114,6 +115,10 @@ func (t *track) begin(h []byte) {
 		if h[7]&0x40 != 0 && len(h) >= 19 {
 			dts = t.readTime(h[14:])
 		}
+		t.cadence.observe(dts)
+	} else if t.cadence.pictures > 0 && startsWithDelimiter(payload, t.codec) {
+		step := t.cadence.next()
+		pts, dts, timed = pts+step, dts+step, true
 	}
 	// A video frame may continue in PES packets that have the same time or none.
 	if !t.video || timed && (pts != t.pts || !t.open && !t.atEnd) {

@@ -1,4 +1,4 @@
-package srt
+package ts
 
 import (
 	"bytes"
@@ -10,13 +10,28 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/test/frametest"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func wantError(t testing.TB, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("got error %v, want %v", got, want)
+	}
+}
+
 func muxEach(all []bridge.Frame) (parts [][]byte) {
-	m := must(newMuxer(aacFormat, h264Format))
+	m := must(NewMuxer(frametest.AAC, frametest.H264))
 	for _, f := range all {
-		parts = append(parts, bytes.Clone(must(m.mux(f))))
+		parts = append(parts, bytes.Clone(must(m.Mux(f))))
 	}
 	return parts
 }
@@ -24,13 +39,13 @@ func muxEach(all []bridge.Frame) (parts [][]byte) {
 func mux(all []bridge.Frame) []byte { return slices.Concat(muxEach(all)...) }
 
 func demux(b []byte, chunk int) ([]bridge.Frame, error) {
-	var d demuxer
+	var d Demuxer
 	for part := range slices.Chunk(b, chunk) {
-		if err := d.write(part); err != nil {
+		if err := d.Write(part); err != nil {
 			return nil, err
 		}
 	}
-	err := d.end(nil)
+	err := d.End(nil)
 	return d.frames, err
 }
 
@@ -41,10 +56,10 @@ func noise(n int) []byte {
 }
 
 func TestUntidyStreams(t *testing.T) {
-	const size = tsPacketSize
-	all, b, parts := clip(5), mux(clip(5)), muxEach(clip(5))
+	const size = PacketSize
+	all, b, parts := frametest.Clip(5), mux(frametest.Clip(5)), muxEach(frametest.Clip(5))
 	third := len(slices.Concat(parts[:4]...)) + 2*size // the third video frame, after its tables
-	wrapping := clip(5)
+	wrapping := frametest.Clip(5)
 	for i := range wrapping {
 		wrapping[i].PTS += (1<<33/90 - 1100) * time.Millisecond
 		wrapping[i].DTS = wrapping[i].PTS
@@ -61,49 +76,49 @@ func TestUntidyStreams(t *testing.T) {
 		"damaged table": {damaged, all},
 		"garbage":       {slices.Concat(noise(5000), b[:third], noise(5000), b[third:]), all},
 		"duplicate":     {slices.Concat(b[:third+2*size], b[third+size:]), all},
-		"lost start":    {slices.Concat(b[:third], b[third+size:]), slices.Delete(clip(5), 4, 5)},
-		"lost middle":   {slices.Concat(b[:third+size], b[third+8*size:]), slices.Delete(clip(5), 4, 5)},
-		"silent video":  {mux(ofKind(all, false)), ofKind(all, false)},
+		"lost start":    {slices.Concat(b[:third], b[third+size:]), slices.Delete(frametest.Clip(5), 4, 5)},
+		"lost middle":   {slices.Concat(b[:third+size], b[third+8*size:]), slices.Delete(frametest.Clip(5), 4, 5)},
+		"silent video":  {mux(frametest.OfKind(all, false)), frametest.OfKind(all, false)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, chunk := range []int{100, 1316, 1456} {
-				wantFrames(t, must(demux(c.stream, chunk)), c.want)
+				frametest.Want(t, must(demux(c.stream, chunk)), c.want)
 			}
 		})
 	}
 }
 
 func TestFrameDoesNotWaitForTheNext(t *testing.T) {
-	var d demuxer
-	video := ofKind(clip(2), true)
-	wantError(t, d.write(mux(video)), nil)
-	wantFrames(t, d.frames, video)
+	var d Demuxer
+	video := frametest.OfKind(frametest.Clip(2), true)
+	wantError(t, d.Write(mux(video)), nil)
+	frametest.Want(t, d.frames, video)
 }
 
 func TestFrameInSeveralPESPackets(t *testing.T) {
 	var halves, want []bridge.Frame
-	for _, f := range ofKind(clip(4), true) {
+	for _, f := range frametest.OfKind(frametest.Clip(4), true) {
 		halves = append(halves, f, f)
 		f.Data = slices.Concat(f.Data, f.Data)
 		want = append(want, f)
 	}
-	wantFrames(t, must(demux(mux(halves), 1316)), want)
+	frametest.Want(t, must(demux(mux(halves), 1316)), want)
 }
 
 func TestDemuxerLimits(t *testing.T) {
-	large := []bridge.Frame{videoFrame(0, bridge.MaxFrameSize-16)}
-	wantFrames(t, must(demux(mux(large), 1316)), large)
+	large := []bridge.Frame{frametest.Video(0, bridge.MaxFrameSize-16)}
+	frametest.Want(t, must(demux(mux(large), 1316)), large)
 	other := append([]byte{syncByte, 0x05, 0, 0x10}, make([]byte, 184)...)
-	others := bytes.Repeat(other, maxEarly/tsPacketSize+1)
-	for _, b := range [][]byte{mux([]bridge.Frame{videoFrame(0, bridge.MaxFrameSize+1)}), noise(2 * maxGarbage), others} {
-		wantError(t, new(demuxer).write(b), bridge.ErrMalformed)
+	others := bytes.Repeat(other, maxEarly/PacketSize+1)
+	for _, b := range [][]byte{mux([]bridge.Frame{frametest.Video(0, bridge.MaxFrameSize+1)}), noise(2 * maxGarbage), others} {
+		wantError(t, new(Demuxer).Write(b), bridge.ErrMalformed)
 	}
 	_, err := demux([]byte("FLV"), 1316)
 	wantError(t, err, bridge.ErrMalformed)
 
-	var d demuxer
-	wantError(t, d.write(mux(clip(1))), nil)
-	if n := testing.AllocsPerRun(10, func() { _ = d.write(others) }); n != 0 || d.early.Cap() > 0 {
+	var d Demuxer
+	wantError(t, d.Write(mux(frametest.Clip(1))), nil)
+	if n := testing.AllocsPerRun(10, func() { _ = d.Write(others) }); n != 0 || d.early.Cap() > 0 {
 		t.Errorf("got %v allocations for another PID, want 0", n)
 	}
 }
@@ -112,16 +127,16 @@ func TestDemuxerLimits(t *testing.T) {
 func TestIncompleteInputLeavesNoGarbage(t *testing.T) {
 	other := append([]byte{syncByte, 0x05, 0, 0x10}, make([]byte, 184)...)
 	for name, b := range map[string][]byte{
-		"frame":                  mux([]bridge.Frame{videoFrame(0, bridge.MaxFrameSize-16)}),
-		"before the program map": bytes.Repeat(other, maxEarly/tsPacketSize),
+		"frame":                  mux([]bridge.Frame{frametest.Video(0, bridge.MaxFrameSize-16)}),
+		"before the program map": bytes.Repeat(other, maxEarly/PacketSize),
 	} {
-		var d demuxer
+		var d Demuxer
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		wantError(t, d.write(b), nil)
+		wantError(t, d.Write(b), nil)
 		runtime.ReadMemStats(&after)
-		if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > d.size()*11/10 {
-			t.Errorf("%s: got %d bytes allocated, want about the %d reported", name, allocated, d.size())
+		if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > d.Size()*11/10 {
+			t.Errorf("%s: got %d bytes allocated, want about the %d reported", name, allocated, d.Size())
 		}
 	}
 }
@@ -137,7 +152,7 @@ func TestAudioAcrossPESPackets(t *testing.T) {
 		at, format := time.Duration(ms)*time.Millisecond, bridge.Format{Codec: bridge.AAC, Rate: 32000, Channels: 2, Config: []byte{0x12, 0x90}}
 		want = append(want, bridge.Frame{Format: &format, PTS: at, DTS: at, Data: []byte("abc")})
 	}
-	wantFrames(t, got, want)
+	frametest.Want(t, got, want)
 }
 
 func TestUnreadableAudioIsReported(t *testing.T) {
@@ -157,31 +172,31 @@ func TestUnreadableAudioIsReported(t *testing.T) {
 
 // Packets that precede the tables are read all at once, and a frame takes more memory than its bytes.
 func TestTinyFramesBeforeTheTables(t *testing.T) {
-	m := must(newMuxer(&bridge.Format{Codec: frames.Opus}, nil))
+	m := must(NewMuxer(&bridge.Format{Codec: frames.Opus}, nil))
 	for i := range int64(6) {
 		wantError(t, m.writer.WriteOpus(&m.audio, i, slices.Repeat([][]byte{{0xfc}}, 16000)), nil)
 	}
-	var d demuxer
-	for p := range slices.Chunk(m.buffer.Bytes(), tsPacketSize) {
+	var d Demuxer
+	for p := range slices.Chunk(m.buffer.Bytes(), PacketSize) {
 		if readPID(p[1:]) == m.audio.PID {
-			wantError(t, d.write(p), nil)
+			wantError(t, d.Write(p), nil)
 		}
 	}
-	if err := d.write(m.buffer.Bytes()[:2*tsPacketSize]); !errors.Is(err, bridge.ErrMalformed) || len(d.frames) > 1<<16 {
+	if err := d.Write(m.buffer.Bytes()[:2*PacketSize]); !errors.Is(err, bridge.ErrMalformed) || len(d.frames) > 1<<16 {
 		t.Errorf("got %v with %d frames, want a refusal", err, len(d.frames))
 	}
 }
 
 func FuzzDemuxer(f *testing.F) {
-	f.Add(mux([]bridge.Frame{videoFrame(0, 200), clip(1)[1], videoFrame(1, 10)}), uint8(187))
+	f.Add(mux([]bridge.Frame{frametest.Video(0, 200), frametest.Clip(1)[1], frametest.Video(1, 10)}), uint8(187))
 	f.Fuzz(func(_ *testing.T, b []byte, chunk uint8) { _, _ = demux(b, 1+int(chunk)) })
 }
 
 // FuzzTables reaches what the CRC hides from FuzzDemuxer.
 func FuzzTables(f *testing.F) {
-	f.Add(mux(clip(1))[tsPacketSize+5:][:22])
+	f.Add(mux(frametest.Clip(1))[PacketSize+5:][:22])
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		if d := (demuxer{program: 1}); len(b) >= 8 {
+		if d := (Demuxer{program: 1}); len(b) >= 8 {
 			d.readPAT(b)
 			d.readPMT(b)
 		}
@@ -201,4 +216,25 @@ func FuzzAudio(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestSupportedAudioIsPreferred(t *testing.T) {
+	const header, ac3, aac, mp2 = "\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00", "\x81\x01\x00\x00\x00", "\x0f\x01\x01\x00\x00", "\x03\x01\x02\x00\x00"
+	for entries, want := range map[string]string{ac3: "AC-3", ac3 + aac + mp2: bridge.AAC, mp2 + ac3 + aac: bridge.MP3} {
+		d := Demuxer{program: 1}
+		d.readPMT([]byte(header + entries))
+		if len(d.tracks) != 1 || d.tracks[0].codec != want {
+			t.Errorf("%x: got %+v, want %s", entries, d.tracks, want)
+		}
+	}
+}
+
+func TestPicturesWithoutTimes(t *testing.T) {
+	want := frametest.OfKind(frametest.Clip(8), true)
+	parts := muxEach(want)
+	for _, i := range []int{2, 3, 5, 6, 7} {
+		const flags = 7 // the offset in a PES header
+		parts[i][bytes.Index(parts[i], []byte(startCode+"\xe0"))+flags] = 0
+	}
+	frametest.Want(t, must(demux(slices.Concat(parts...), 1316)), want)
 }
