@@ -39,8 +39,11 @@ func start(t *testing.T, ffmpeg, args string) func() string {
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.HangGuard)
 	wait := sync.OnceValue(func() string {
 		defer cancel()
-		out, _ := exec.CommandContext(ctx, ffmpeg, strings.Fields("-nostdin -v error "+args)...).CombinedOutput()
-		return string(out)
+		var log strings.Builder // apart from the output, whose lines it would interrupt
+		cmd := exec.CommandContext(ctx, ffmpeg, strings.Fields("-nostdin -v error "+args)...)
+		cmd.Stderr = &log
+		out, _ := cmd.Output()
+		return string(out) + log.String()
 	})
 	go wait()
 	t.Cleanup(func() { wait() })
