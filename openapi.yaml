@@ -1073,6 +1073,15 @@ paths:
                 properties:
                   items: { type: array, items: { $ref: "#/components/schemas/streamKey" } }
                   next: { $ref: "#/components/schemas/next" }
+                  last_refusal:
+                    type: object
+                    description: The last RTMP or SRT encoder that this node refused for the room, unless it has accepted one since. A node remembers 1,024 rooms, until it restarts.
+                    required: [time, protocol, problem, detail]
+                    properties:
+                      time: { type: string, format: date-time }
+                      protocol: { type: string }
+                      problem: { type: string, description: The name of the problem type. }
+                      detail: { type: string, description: What the encoder was told. }
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [rooms], summary: Same as GET, responses: *keysResponses }
     post:
@@ -3079,7 +3088,7 @@ components:
             rtt_ms: { type: integer }
             loss: { type: number, minimum: 0, maximum: 1 }
             jitter_ms: { type: integer }
-            bitrate: { type: integer }
+            bitrate: { type: integer, description: "What a publisher sends, in bit/s. It is 0 for a viewer." }
             nacks: { type: integer }
             plis: { type: integer }
             first_frame_ms: { type: integer }

@@ -151,7 +151,7 @@ type Config struct {
 	IngestAudio        string        `name:"ingest-audio" group:"Protocols" default:"original" placeholder:"original|opus" help:"original: an encoder's AAC reaches HLS and destinations unchanged, and Opus is made only while it is needed. opus: it is always converted."`
 	IngestAudioBitrate string        `name:"ingest-audio-bitrate" group:"Protocols" default:"128k" placeholder:"RATE" help:"Bit rate of the Opus that ffmpeg makes from AAC and MP3, from 32k to 320k."`
 	RepairBFrames      bool          `name:"repair-b-frames" group:"Protocols" default:"true" help:"Encode video with B-frames from RTMP, SRT and sources again while it is watched, also in rooms without transcoding."`
-	DialAllow          []string      `name:"dial-allow" group:"Protocols" placeholder:"CIDR[:PORT],..." help:"Private and loopback addresses that sources and destinations may reach. A node without authentication reaches no others."`
+	DialAllow          []string      `name:"dial-allow" reload:"yes" group:"Protocols" placeholder:"CIDR[:PORT],..." help:"Private and loopback addresses that sources and destinations may reach. A node without authentication reaches no others. Removing one does not end its open connections."`
 	SecretKeyFile      string        `name:"secret-key-file" group:"Protocols" failclosed:"" placeholder:"FILE" help:"File with a secret of at least 32 bytes, the same on all nodes, that encrypts the stored URLs and secrets of sources and destinations."`
 
 	Analytics            string        `name:"analytics" group:"Analytics" default:"on" enum:"on,off" placeholder:"MODE" help:"on: keep roll-ups of sessions in --data, for /admin and /v1/analytics/summary (docs/analytics.md). off: keep none. Exports do not depend on this."`

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/pending"
+	"github.com/sluicemedia/sluice/internal/bridge/dial"
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
@@ -94,8 +95,9 @@ type Gateway struct {
 	recordingSpace           recordingSpace
 	rtmpURL, srtURL, rtspURL string // like url; "" without the listener
 
-	startupFiles fileWatcher // the reloadable files as New found them
-	reloader     *reloader   // nil without ReloadOn
+	startupFiles fileWatcher  // the reloadable files as New found them
+	dialer       *dial.Dialer // of sources and destinations
+	reloader     *reloader    // nil without ReloadOn
 
 	ready       chan struct{}      // see Ready
 	workers     sync.WaitGroup     // the goroutines that Run starts
@@ -115,7 +117,8 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 	// reports that and not a port conflict, and clients never see an empty registry.
 	for _, open := range []func(context.Context) error{g.openNode, g.openHTTP, g.openMedia, g.openRooms, g.openPlacement, g.openFeatures, g.openAPI} {
 		if err := open(ctx); err != nil {
-			return nil, errors.Join(err, g.shutdown(ctx))
+			closeErr := g.shutdown(ctx)
+			return nil, errors.Join(err, cfg.busyPorts(err), closeErr)
 		}
 	}
 	warnOfExposure(&cfg, log)

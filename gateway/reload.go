@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api/listener"
+	"github.com/sluicemedia/sluice/internal/bridge/dial"
 	"github.com/sluicemedia/sluice/internal/room/drain"
 )
 
@@ -25,6 +26,7 @@ type reloader struct {
 	secrets *secrets
 	certs   *listener.Certificates
 	drainer *drain.Drainer
+	dialer  *dial.Dialer
 	log     *slog.Logger
 }
 
@@ -34,7 +36,7 @@ type reloader struct {
 func (g *Gateway) ReloadOn(load func() (Config, error), signals <-chan os.Signal) {
 	g.reloader = &reloader{
 		load: load, signals: signals, loaded: g.cfg, applied: g.cfg, started: &g.cfg,
-		files: g.startupFiles, secrets: g.secrets, certs: g.certs, drainer: g.drainer, log: g.log,
+		files: g.startupFiles, secrets: g.secrets, certs: g.certs, drainer: g.drainer, dialer: g.dialer, log: g.log,
 	}
 }
 
@@ -115,6 +117,8 @@ func (r *reloader) reload() error {
 	if err := r.secrets.load(next); err != nil {
 		return err
 	}
+	allow, _ := next.dialAllow() // Check has parsed it
+	r.dialer.SetAllow(allow)
 	r.drainer.SetSettings(next.drainSettings())
 	logWarnings(r.log, next.writableFileWarnings())
 	before, after := reflect.ValueOf(r.loaded), reflect.ValueOf(cfg)

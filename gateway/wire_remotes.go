@@ -27,7 +27,7 @@ func openRemotes(g *Gateway) (feature, error) {
 		Pusher:    restream.New(restream.Config{Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder, Dialer: dialer, Log: g.log}),
 		Reconcile: g.rooms.Reconcile, Recorded: g.record.Requests.Publications, Publish: g.roomLog.Publish, ProblemOf: api.ProblemOf, Log: g.log,
 	})
-	g.remotes = s
+	g.remotes, g.dialer = s, dialer
 	routes := func(locate *api.Locator) (list []api.Route) {
 		for _, kind := range []remote.Kind{remote.Source, remote.Destination} {
 			list = append(list, (&control.Remotes{Kind: kind, Locate: locate, Service: s, Access: g.access}).Routes()...)

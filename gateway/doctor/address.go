@@ -25,7 +25,16 @@ func anyPublic(list []netip.Addr) bool {
 }
 
 // firefoxHint is reported when every candidate is loopback, to which Firefox sends no checks.
-const firefoxHint = "Firefox needs --media 0.0.0.0:8189, which opens the media port to the network"
+const firefoxHint = "Firefox needs --media 0.0.0.0:%v, which opens the media port to the network"
+
+func mediaPort(n *Node) string {
+	for _, p := range n.Ports {
+		if _, port, err := net.SplitHostPort(p.Address); err == nil && p.Setting == "media" && port != "0" {
+			return port
+		}
+	}
+	return "8189"
+}
 
 // checkAddresses compares the advertised media addresses with the node's public
 // address.
@@ -33,9 +42,9 @@ func checkAddresses(ctx context.Context, n *Node) []Result {
 	advertised := joinAddrs(n.Addresses)
 	switch {
 	case !n.Exposed:
-		return []Result{pass("media is received at %s, from this machine only. %s", advertised, firefoxHint)}
+		return []Result{pass("media is received at %s, from this machine only. "+firefoxHint, advertised, mediaPort(n))}
 	case len(n.Addresses) > 0 && allLoopback(n.Addresses):
-		return []Result{fault("use --media 0.0.0.0:8189, even behind a proxy on this machine: media does not pass through the proxy", "clients are told to send media to %s, which is their own loopback address", advertised)}
+		return []Result{fault("use --media 0.0.0.0:"+mediaPort(n)+", even behind a proxy on this machine: media does not pass through the proxy", "clients are told to send media to %s, which is their own loopback address", advertised)}
 	case len(n.Addresses) == 0:
 		return []Result{fault("set --advertise; ip address lists the addresses of this machine", "there is no address to advertise to clients")}
 	}

@@ -1,6 +1,7 @@
 package doctor_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
@@ -8,12 +9,13 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-const firefoxHint = "Firefox needs --media 0.0.0.0:8189, which opens the media port to the network"
+const firefoxHint = "Firefox needs --media 0.0.0.0:%d, which opens the media port to the network"
 
 func TestLoopbackMediaMentionsFirefox(t *testing.T) {
 	t.Parallel()
-	expect(t, doctor.Examine(t.Context(), healthy(t)), "address", doctor.OK, firefoxHint, "")
-	expect(t, visit(t, doctor.Target{URL: gatewaytest.Start(t).URL()}), "candidates", doctor.OK, firefoxHint, "")
+	expect(t, doctor.Examine(t.Context(), healthy(t)), "address", doctor.OK, fmt.Sprintf(firefoxHint, 8189), "")
+	n := gatewaytest.Start(t)
+	expect(t, visit(t, doctor.Target{URL: n.URL()}), "candidates", doctor.OK, fmt.Sprintf(firefoxHint, n.MediaAddr().Port()), "")
 }
 
 // Following the advice for Firefox opens only the media port, not the HTTP API.

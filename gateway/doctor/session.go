@@ -297,7 +297,7 @@ func (v *remoteCheck) evaluateCandidates(p *probe) Result {
 	case anyPublic(v.addresses) && !isPublic(list[0]):
 		return warning(remedy+", and to no other", "the first candidate is %s, which only the server's own network can reach: ffmpeg tries no other", list[0])
 	case allLoopback(list):
-		return pass("media goes to %s. %s", joinAddrs(list), firefoxHint)
+		return pass("media goes to %s. "+firefoxHint, joinAddrs(list), slices.Concat(p.udp, p.tcp)[0].Port())
 	default:
 		return pass("media goes to %s", joinAddrs(list))
 	}

@@ -79,6 +79,12 @@ type Batcher interface {
 	Batch(d time.Duration)
 }
 
+// Explainer is implemented by a Reader that can tell its peer why the stream ends.
+type Explainer interface {
+	// Explain takes at most a second. Any goroutine may call it.
+	Explain(text string)
+}
+
 // KeyframeRequester is implemented by a Reader whose peer sends keyframes on request.
 type KeyframeRequester interface {
 	// RequestKeyframe does not block.

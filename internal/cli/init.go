@@ -39,6 +39,14 @@ type site struct {
 	Key               string
 }
 
+// Network returns the likely network of the site's cameras.
+func (s site) Network() string {
+	if ip, err := netip.ParseAddr(s.Host); err == nil && ip.Is4() && ip.IsPrivate() {
+		return netip.PrefixFrom(ip, 24).Masked().String()
+	}
+	return "192.168.1.0/24"
+}
+
 // parseSite accepts HOST, HOST:PORT, or a URL without a path.
 func parseSite(text string) (site, error) {
 	if ip, err := netip.ParseAddr(text); err == nil && ip.Is6() {

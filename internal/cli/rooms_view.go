@@ -141,8 +141,12 @@ func (s sessionView) cells() []string {
 	if s.Claimed {
 		s.Identity += " (unverified)"
 	}
+	rate := strconv.Itoa(s.Stats.Bitrate / 1000)
+	if s.Role == "viewer" { // it is not measured
+		rate = "-"
+	}
 	return []string{
-		s.ID, s.Role, s.Publication, s.State, s.Transport, strconv.Itoa(s.Stats.Bitrate / 1000),
+		s.ID, s.Role, s.Publication, s.State, s.Transport, rate,
 		fmt.Sprintf("%.1f%%", s.Stats.Loss*100), fmt.Sprintf("%dms", s.Stats.RTT), timestamp(s.Since), s.Cause, s.Identity,
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
@@ -12,6 +13,7 @@ import (
 // StreamKeys serves a room's stream keys.
 type StreamKeys struct {
 	Keys    *access.StreamKeys
+	Ingest  *ingest.Service
 	BaseURL string
 }
 
@@ -59,9 +61,26 @@ func (h *StreamKeys) create(w http.ResponseWriter, r *api.Request) error {
 	return httpx.WriteJSON(w, http.StatusCreated, view)
 }
 
+type streamKeyPage struct {
+	httpx.Page[streamKeyView]
+	LastRefusal *refusalView `json:"last_refusal,omitempty"`
+}
+
+type refusalView struct {
+	Time     httpx.Time `json:"time"`
+	Protocol string     `json:"protocol"`
+	Problem  string     `json:"problem"`
+	Detail   string     `json:"detail"`
+}
+
 func (h *StreamKeys) list(w http.ResponseWriter, r *api.Request) error {
-	return httpx.WritePageAs(w, r.Request, h.Keys.List(r.Room()),
-		func(k access.StreamKey) string { return k.ID }, func(k access.StreamKey) streamKeyView { return viewStreamKey(r.Room(), k) })
+	var refusal *refusalView
+	if last, ok := h.Ingest.LastRefusal(r.Room()); ok {
+		refusal = &refusalView{Time: httpx.Time(last.Time), Protocol: last.Protocol, Problem: last.Problem, Detail: last.Detail}
+	}
+	return httpx.WritePageIn(w, r.Request, h.Keys.List(r.Room()),
+		func(k access.StreamKey) string { return k.ID }, func(k access.StreamKey) streamKeyView { return viewStreamKey(r.Room(), k) },
+		func(p httpx.Page[streamKeyView]) any { return streamKeyPage{p, refusal} })
 }
 
 func (h *StreamKeys) delete(w http.ResponseWriter, r *api.Request) error {

@@ -11,18 +11,21 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
+// ErrNotListed is the bridge.ErrAddress that an entry of Allow would remove.
+var ErrNotListed = fmt.Errorf("%w: it is not in --dial-allow", bridge.ErrAddress)
+
 // check returns bridge.ErrAddress unless the node may reach an unmapped address. The error
 // omits the address, so that callers of the API cannot query the node's private DNS.
 func (d *Dialer) check(ctx context.Context, ip netip.Addr, port uint16) error {
-	final := destination(ip)
-	isListed := d.cfg.Allow.contains(final, port)
+	final, allow := destination(ip), d.allow.Load()
+	isListed := allow.contains(final, port)
 	switch {
 	case port == 0 || ip.Zone() != "" || neverAllowed.contains(final):
 		return fmt.Errorf("%w: it is link-local, multicast, unspecified or reserved", bridge.ErrAddress)
 	case d.cfg.OnlyAllowed && !isListed:
-		return fmt.Errorf("%w: a node without authentication reaches only those in --dial-allow", bridge.ErrAddress)
-	case !isPublic(final) && !isListed, !isPublic(ip) && !d.cfg.Allow.contains(ip, port):
-		return fmt.Errorf("%w: it is neither public nor in --dial-allow", bridge.ErrAddress)
+		return fmt.Errorf("%w, which a node without authentication needs for all", ErrNotListed)
+	case !isPublic(final) && !isListed, !isPublic(ip) && !allow.contains(ip, port):
+		return fmt.Errorf("%w, and not public", ErrNotListed)
 	case d.cfg.Forbidden != nil && slices.ContainsFunc(d.cfg.Forbidden(), func(l string) bool { return d.mayListenAt(ctx, l, final, port) }):
 		return fmt.Errorf("%w: it is the admin or cluster port of a node", bridge.ErrAddress)
 	}

@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/env"
@@ -43,6 +44,7 @@ type Config struct {
 // the TLS handshake take at most bridge.SilenceTimeout together.
 type Dialer struct {
 	cfg            Config
+	allow          atomic.Pointer[Allow] // replaces that of cfg
 	lookup         func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	connect        func(ctx context.Context, network, address string) (net.Conn, error)
 	interfaceAddrs func() ([]net.Addr, error)
@@ -54,11 +56,15 @@ var _ bridge.Dialer = (*Dialer)(nil)
 // New returns a Dialer.
 func New(cfg Config) *Dialer {
 	d := &Dialer{cfg: cfg, lookup: net.DefaultResolver.LookupNetIP, connect: cfg.Env.Dialer(&net.Dialer{}), interfaceAddrs: net.InterfaceAddrs}
+	d.SetAllow(cfg.Allow)
 	if cfg.Env.IsSimulated() { // such a network has no names
 		d.lookup = func(context.Context, string, string) ([]netip.Addr, error) { return nil, nil }
 	}
 	return d
 }
+
+// SetAllow replaces Config.Allow for later connections.
+func (d *Dialer) SetAllow(a Allow) { d.allow.Store(&a) }
 
 // Env returns the environment in which a protocol opens its own sockets.
 func (d *Dialer) Env() *env.Env { return d.cfg.Env }

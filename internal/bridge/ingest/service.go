@@ -47,9 +47,10 @@ type Config struct {
 // Service serves the encoders that are connected to this node, and those that other nodes
 // forward to it. It is safe for concurrent use.
 type Service struct {
-	cfg     Config
-	names   names
-	serving sync.WaitGroup // calls of Serve and receive
+	cfg      Config
+	names    names
+	refusals refusals
+	serving  sync.WaitGroup // calls of Serve and receive
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
@@ -107,7 +108,7 @@ func (s *Service) Serve(ctx context.Context, e bridge.Encoder) {
 		err = problem.New("stopping")
 	}
 	if err != nil {
-		e.Refuse(s.cfg.Stages.Refuse(r.Protocol, session.RolePublisher, r.Room, r.Remote, err))
+		s.refuse(e, err)
 	}
 }
 

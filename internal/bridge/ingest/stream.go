@@ -87,6 +87,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 	if err := st.open(ctx, hello{}); err != nil {
 		return err
 	}
+	st.service.refusals.forget(st.request.Room)
 	cause := session.CausePeerClosed
 	if conn, err := e.Accept(); err == nil {
 		st.account.OnEnd(st.cancel)
@@ -112,6 +113,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 		if st.account.Ended() {
 			cause = session.CauseOverloaded
 		}
+		explain(ctx, conn, cause)
 		st.cancel()
 		_ = r.Close()
 		copying.Wait()

@@ -163,7 +163,7 @@ func (s *Service) check(ctx context.Context, r record) (record, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if _, err := s.cfg.Dialer.Resolve(ctx, address); errors.Is(err, bridge.ErrAddress) {
-		return r, problem.New("address-not-allowed")
+		return r, addressProblem(u.Hostname(), err)
 	}
 	r.Target = u.Scheme + "://" + address
 	return r, nil

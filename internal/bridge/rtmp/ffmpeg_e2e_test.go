@@ -165,3 +165,17 @@ func TestE2EPush(t *testing.T) {
 		}
 	})
 }
+
+func TestE2EExplanationReachesTheEncoder(t *testing.T) {
+	eachFFmpeg(t, func(t *testing.T, ffmpeg string, _ bool) {
+		t.Helper()
+		c, output := accept(t, ffmpeg, "-re -f lavfi -i color=s=160x90 -f flv rtmp://HOST/demo")
+		r := must(must(Handshake(c)).Accept())
+		must(r.Read())
+		r.(bridge.Explainer).Explain("Use H264.")
+		_, _ = readAll(r) // until the encoder has left
+		if got := output(); !strings.Contains(got, "Use H264.") {
+			t.Errorf("got %q, want the explanation", got)
+		}
+	})
+}

@@ -11,11 +11,12 @@ import (
 // reader returns the frames of an accepted encoder. Metadata is often missing or wrong, so it only
 // serves to report missing audio.
 type reader struct {
-	conn  *conn
-	batch func(time.Duration)
-	audio audioTrack
-	video videoTrack
-	clock clock
+	conn   *conn
+	stream uint32 // the ID of the message stream
+	batch  func(time.Duration)
+	audio  audioTrack
+	video  videoTrack
+	clock  clock
 
 	namedAudio bool // by the metadata
 
@@ -61,6 +62,11 @@ func (r *reader) Announced() bridge.Tracks {
 
 // Batch implements bridge.Batcher.
 func (r *reader) Batch(d time.Duration) { r.batch(d) }
+
+// Explain implements bridge.Explainer.
+func (r *reader) Explain(text string) {
+	r.conn.sendLast(statusMessage(r.stream, "error", codeRejected, text))
+}
 
 // Meter implements bridge.Metered.
 func (r *reader) Meter(report func(change int)) {

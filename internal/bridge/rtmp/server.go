@@ -122,7 +122,7 @@ func (e *encoder) Accept() (bridge.Reader, error) {
 		_ = e.conn.socket.Close() // err is the cause
 		return nil, fmt.Errorf("accept RTMP stream: %w", err)
 	}
-	return &reader{conn: e.conn, batch: rawio.Batcher(e.conn.socket)}, nil
+	return &reader{conn: e.conn, stream: e.stream, batch: rawio.Batcher(e.conn.socket)}, nil
 }
 
 // Refuse takes at most closeTimeout. It uses the two codes at which OBS stops and logs the text.

@@ -80,6 +80,8 @@ func (a *Authority) Offer(ctx context.Context, c Credentials, room string, grant
 	switch {
 	case !verified:
 		return p, a.count(err)
+	case err != nil && p.StreamKey != "" && grant == auth.Publish:
+		return p, explainOtherRoom(err, c.Token, room)
 	case err != nil:
 		return p, err
 	}

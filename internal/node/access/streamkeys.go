@@ -162,3 +162,13 @@ func (a *Authority) parseStreamKey(ctx context.Context, secret string) (Principa
 	p.Grants = p.claims(room, []auth.Grant{auth.Publish}).Grants()
 	return p, nil
 }
+
+// explainOtherRoom replaces the error of a valid key that is used for another room. Other servers
+// have URLs such as rtmp://HOST/live/KEY.
+func explainOtherRoom(err error, secret, room string) error {
+	own, ok := roomOfStreamKey(secret)
+	if !ok || own == room {
+		return err
+	}
+	return &problem.Error{Type: "insufficient-scope", Detail: "This key is for the room `" + own + "`. Use that name in the URL.", Scope: string(auth.Publish)}
+}

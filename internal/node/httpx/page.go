@@ -57,6 +57,15 @@ func WritePage[T any](w http.ResponseWriter, r *http.Request, items []T, key fun
 
 // WritePageAs is like WritePage, but converts the items on the page with view.
 func WritePageAs[T, V any](w http.ResponseWriter, r *http.Request, items []T, key func(T) string, view func(T) V, unreachable ...string) error {
+	return WritePageIn(w, r, items, key, view, func(page Page[V]) any {
+		page.Unreachable = unreachable
+		return page
+	})
+}
+
+// WritePageIn is like WritePageAs, but responds with the result of wrap, which must begin with the
+// fields of the page.
+func WritePageIn[T, V any](w http.ResponseWriter, r *http.Request, items []T, key func(T) string, view func(T) V, wrap func(Page[V]) any) error {
 	limit, after, err := ParsePage(r)
 	if err != nil {
 		return err
@@ -70,12 +79,12 @@ func WritePageAs[T, V any](w http.ResponseWriter, r *http.Request, items []T, ke
 		first++
 	}
 	items = items[first:]
-	page := Page[V]{Items: []V{}, Unreachable: unreachable}
+	page := Page[V]{Items: []V{}}
 	if len(items) > limit {
 		items = items[:limit]
 		page.Next = Cursor(key(items[limit-1]))
 	}
-	empty, err := jsonbody.Marshal(page)
+	empty, err := jsonbody.Marshal(wrap(page))
 	if err != nil {
 		return fmt.Errorf("encode a page: %w", err)
 	}

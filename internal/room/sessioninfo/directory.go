@@ -4,6 +4,7 @@ package sessioninfo
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/netip"
 	"net/url"
@@ -153,7 +154,7 @@ func LoopbackRemedy(table *session.Table) string {
 	case slices.ContainsFunc(table.Candidates(), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }):
 		return ""
 	case table.MediaAddr().Addr().IsLoopback():
-		return "needs --media 0.0.0.0:8189, which opens the media port to the network"
+		return fmt.Sprintf("needs --media 0.0.0.0:%d, which opens the media port to the network", table.MediaAddr().Port())
 	default:
 		return "needs an address in --advertise that is not loopback"
 	}

@@ -2,6 +2,8 @@ package encoders_test
 
 import (
 	"errors"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,6 +94,12 @@ func TestRefusals(t *testing.T) {
 	t.Parallel()
 	eachEntry(t, func(t *testing.T, c testCluster, entry fixture.Node) {
 		t.Helper()
+		type refusal struct{ Problem, Detail string }
+		lastRefusal := func() refusal {
+			return fixture.Decode[struct {
+				Last refusal `json:"last_refusal"`
+			}](t, entry.DoJSON(t, "GET", "/v1/rooms/demo/keys", admin, "")).Last
+		}
 		refuse := func(key, problem string, unauthorized bool) {
 			t.Helper()
 			time.Sleep(time.Second) // for the settings to reach all nodes
@@ -99,11 +107,17 @@ func TestRefusals(t *testing.T) {
 				t.Fatalf("%s: got %v, want a refusal", problem, err)
 			}
 			entry.WantMetrics(t, `sluice_session_refused_total{cause="`+problem+`",role="publisher"} 1`)
+			if got := lastRefusal(); got.Problem != problem || strings.Contains(got.Detail, key) {
+				t.Errorf("got the last refusal %+v, want %s without the key", got, problem)
+			}
 		}
 		c.Set(`{"e2ee":true}`)
 		refuse(c.StreamKey().Secret, "room-encrypted", false)
 		c.Set(`{"e2ee":false}`)
 		e := c.publish(t, entry, c.StreamKey().Secret)
+		if got := lastRefusal(); got != (refusal{}) {
+			t.Errorf("got %+v after an encoder was accepted", got)
+		}
 		refuse("wrong-key", "invalid-token", true)
 		refuse(c.StreamKey().Secret+"/publish-key", "not-found", false)
 		refuse(viewer, "insufficient-scope", true)
@@ -112,6 +126,17 @@ func TestRefusals(t *testing.T) {
 		refuse(c.StreamKey().Secret, "room-locked", true)
 		e.wantConnected(t, time.Second, true)
 		wantEveryFrame(t, c.viewer)
+	})
+}
+
+func TestKeyOfAnotherRoom(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c := startCluster(t)
+		got := c.Node.Do(t, "POST", "/whip/live", []string{"Authorization", "Bearer " + c.StreamKey().Secret, "Content-Type", "application/sdp"}, "v=0")
+		if got.StatusCode != http.StatusForbidden || !strings.Contains(got.Body, "for the room `demo`") {
+			t.Errorf("got %d %s, want 403 with the key's room", got.StatusCode, got.Body)
+		}
 	})
 }
 

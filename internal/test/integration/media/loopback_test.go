@@ -2,6 +2,7 @@ package media_test
 
 import (
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -16,14 +17,15 @@ func TestLoopbackMediaMentionsFirefox(t *testing.T) {
 		advertise   []string
 		want        string // "" if Firefox must not be mentioned
 	}{
-		{"default", "127.0.0.1:0", nil, "needs --media 0.0.0.0:8189, which opens the media port to the network"},
-		{"host of --http", ":0", nil, "needs --media 0.0.0.0:8189"},
+		{"default", "127.0.0.1:0", nil, "needs --media 0.0.0.0:PORT, which opens the media port to the network"},
+		{"host of --http", ":0", nil, "needs --media 0.0.0.0:PORT"},
 		{"loopback advertised", "0.0.0.0:0", []string{"127.0.0.1"}, "needs an address in --advertise"},
 		{"another address advertised", "0.0.0.0:0", []string{"127.0.0.1", "192.0.2.7"}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			n := gatewaytest.Start(t, func(c *gateway.Config) { c.Media, c.Advertise = tc.media, tc.advertise })
+			tc.want = strings.Replace(tc.want, "PORT", strconv.Itoa(int(n.MediaAddr().Port())), 1)
 			var lines, page strings.Builder
 			if err := n.Announce(&lines); err != nil {
 				t.Fatal(err)

@@ -1,0 +1,39 @@
+package remotes_test
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/camera"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+)
+
+func TestDialAllowReloads(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		startCamera(t, camera.Config{})
+		cfg := fixture.LoopbackConfig(t)
+		cfg.Env = sim.ClientEnv(t)
+		running, _, hangup, set := fixture.StartReloadable(t, cfg)
+		allow := func(entries ...string) {
+			cfg.DialAllow = entries
+			set(cfg, nil)
+			hangup <- syscall.SIGHUP
+			time.Sleep(time.Second)
+		}
+		n, body := fixture.Node{Node: running}, `{"url":"rtsp://127.0.0.1/a"}`
+		send(t, n, "POST", "/v1/rooms", `{"name":"yard"}`, 201)
+		if got := send(t, n, "PUT", source, body, 422).Body; !strings.Contains(got, `dial-allow: \"127.0.0.1\"`) {
+			t.Errorf("got %s, want the line to add", got)
+		}
+		allow("127.0.0.1")
+		allow("mistake") // keeps the list
+		send(t, n, "PUT", source, body, 201)
+		await(t, n, source, "live", "")
+		allow()
+		send(t, n, "PUT", source+"2", body, 422)
+	})
+}
