@@ -18,5 +18,5 @@ func addressProblem(host string, err error) error {
 	if parseErr != nil || !errors.Is(err, dial.ErrNotListed) {
 		return problem.New("address-not-allowed")
 	}
-	return problem.Newf("address-not-allowed", "Add the line `dial-allow: \"%s\"` to sluice.yaml, or the address to its existing line, after a comma. It applies when the file is saved.", ip.Unmap())
+	return problem.Newf("address-not-allowed", "Add the line `dial-allow: %s` to sluice.yaml, or the address to its existing line, after a comma. It applies when the file is saved.", ip.Unmap())
 }
