@@ -103,6 +103,13 @@ func (s *stream) Unbind(src egress.Source) {
 	}
 }
 
+// hasBegun reports whether the stream has had a packet of its current source.
+func (s *stream) hasBegun() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.next != 0
+}
+
 func (s *stream) canStartAt(p *egress.Packet) bool {
 	return len(p.Payload) > 0 && (p.Key || s.kind == "audio")
 }

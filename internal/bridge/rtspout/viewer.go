@@ -23,6 +23,7 @@ const reportInterval = time.Second
 // viewer is a client's session and subscription.
 type viewer struct {
 	lacksAudio atomic.Bool
+	hasVideo   atomic.Bool
 	session    *session.Session
 	rooms      *sfu.Rooms
 	sub        *sfu.Subscription
@@ -102,6 +103,9 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 
 func (v *viewer) diagnose(now time.Time) session.Cause {
 	cause := session.Cause(v.sub.Diagnose(now))
+	if cause == session.CauseBFrames && v.hasVideo.Load() { // only browsers cannot play them
+		cause = ""
+	}
 	if cause == "" && v.lacksAudio.Load() {
 		return session.CauseNoAudio
 	}
@@ -132,6 +136,7 @@ func (v *viewer) send(write func([]byte) error) {
 			return
 		case <-v.queued:
 		case now := <-ticker.C:
+			v.hasVideo.Store(v.streams[0].kind == "video" && v.streams[0].hasBegun())
 			v.lacksAudio.Store(v.lacks("audio"))                                 // not every client would return for it
 			if v.diagnose(now) == session.CauseCodecRefused || v.missesVideo() { // the client needs a new SDP
 				v.session.Close(session.CauseCodecRefused)
