@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/camera"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -39,7 +40,9 @@ func pullDevice(t *testing.T, video string, audio int, quirks ...camera.Quirk) f
 		Audio:  camera.Track{RTPMap: cameraAudio[audio].rtpmap, Interval: time.Second / 50, Frame: func(n int) []byte { return sounds[n%50] }},
 		Quirks: quirks,
 	}.Start(t)
-	n := fixture.Start(t, fixture.WithDialLoopback, func(c *gateway.Config) { c.FFmpeg, c.RTSP = gatewaytest.FFmpegs(t)[0], ":0" })
+	n := fixture.Start(t, fixture.WithDialLoopback, fixture.WithRecording, func(c *gateway.Config) {
+		c.FFmpeg, c.RTSP, c.TranscodeSlots = gatewaytest.FFmpegs(t)[0], ":0", 4
+	})
 	n.CreateRoom(t, "", `{"name":"demo","hls":true,"rtsp":true}`)
 	fixture.RequestOK(t, n.Node, "PUT", "/v1/rooms/demo/sources/main", `{"url":"`+url+`"}`)
 	fixture.WaitLive(t, n.LocalURL(), "demo")
@@ -59,10 +62,15 @@ func TestE2ECameraQuirks(t *testing.T) {
 			n := pullDevice(t, []string{"H264", "H265"}[seed%2], seed, quirks...)
 			var room struct{ URLs struct{ RTSP string } }
 			n.Get(t, "/v1/rooms/demo", &room)
+			harness.Request(t, 201, "POST", n.LocalURL()+"/v1/rooms/demo/recordings", "{}")
 			files := []string{readHLS(t, n, n.LocalURL(), 5), filepath.Join(t.TempDir(), "rtsp.nut")}
 			recordingtest.FFmpeg(t, "-v", "fatal", "-rtsp_transport", "tcp", "-i", room.URLs.RTSP, "-t", "5", "-c:v", "copy", "-c:a", "pcm_s16le", files[1])
+			fixture.RequestOK(t, n.Node, "PATCH", "/v1/rooms/demo", `{"transcode":"auto"}`) // RTMP needs H264
+			pushed := storeDestination(t, n.LocalURL(), "rtmp", 5)
+			files = append(files, pushed(), harness.DecodeRecording(t, harness.StopRecording(t, n.LocalURL(), "demo")))
 			for _, file := range files {
 				frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file)
+				t.Logf("%s: beeps %v after their flashes", filepath.Base(file), offsets)
 				if len(frames) != 2 || len(offsets) < 3 || offsets[len(offsets)/2].Abs() > 45*time.Millisecond {
 					machine.Fatalf("%q, %s: got %v frames and beeps %v after their flashes, want both tracks within 45 ms", quirks, filepath.Base(file), frames, offsets)
 				}
