@@ -18,6 +18,15 @@ var marksScript string
 // left pixel and a beep.
 func WatchMarks(page *gatewaytest.Page) { page.Eval(marksScript, nil) }
 
+// PlayMarks plays a room with sound, and records its marks.
+func PlayMarks(browser *gatewaytest.Browser, base, room string) *gatewaytest.Page {
+	page := browser.Open(base+"/embed/"+room+"?muted=0", gatewaytest.PageOptions{Light: true})
+	page.Resize(200, 120) // less to draw
+	page.Wait("video", JoinLimit, func(r gatewaytest.Report) bool { return r.Presented > 0 })
+	WatchMarks(page)
+	return page
+}
+
 // MarkOffsets returns how long after its flash each beep was played, for each window of a period.
 func MarkOffsets(page *gatewaytest.Page, from time.Time, length, window time.Duration) [][]time.Duration {
 	beeps, windows := marks(page, "beeps", from), make([][]time.Duration, length/window)
@@ -42,6 +51,18 @@ func AwaitMarkOffsets(t *testing.T, page *gatewaytest.Page, from time.Time, n in
 		offsets = MarkOffsets(page, from, forever, forever)[0]
 	}
 	return offsets[:n]
+}
+
+// MarkLag returns the median time by which a page has played its "flashes" or "beeps" after another
+// page. Both must have played some since from, and be less than half a second apart.
+func MarkLag(page, other *gatewaytest.Page, kind string, from time.Time) time.Duration {
+	ours, theirs := marks(page, kind, from), marks(other, kind, from)
+	var lags []time.Duration
+	for i := range min(len(ours), len(theirs)) {
+		lag := ours[i] - theirs[i]
+		lags = append(lags, lag-lag.Round(time.Second)) // one page may have a mark more
+	}
+	return Percentile(lags, 50)
 }
 
 // marks returns when a page played its "flashes" or "beeps", as times since from.
