@@ -3,12 +3,17 @@
 package encoders_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/realtime"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -20,6 +25,40 @@ func TestE2EConverterFigures(t *testing.T) {
 			o := fault.inject(t)
 			realtime.AtMost(t, "silence", o.silence, limits[fault.name])
 			realtime.AtLeast(t, "frames per second meanwhile", o.frameRate, 25)
+		})
+	}
+}
+
+// Each viewer is the first of its stream, and so waits for ffmpeg to start.
+func TestE2EFirstSoundFigures(t *testing.T) {
+	c, clip := startOwner(t), encodeShow(t, 30, "")
+	for name, n := range map[string]*gatewaytest.Member{"owner": c.Nodes[0], "edge": addEdge(c, gatewaytest.Build(t))} {
+		t.Run(name, func(t *testing.T) {
+			var waits, setups []time.Duration
+			for i := range 20 {
+				room, stop := sendToOwner(t, c, fmt.Sprint(name, i), clip)
+				harness.Pause(t, time.Second) // a converter that began with the stream would show by now
+				if got := publications(t, c, room); !strings.Contains(got, `"converting":false`) {
+					t.Fatalf("got %s, want an original that is not being converted", got)
+				}
+				offered := time.Now()
+				v := gatewaytest.View(t, n.URL, room, fixture.CodecNamed(t, "opus"))
+				select {
+				case <-v.Up:
+				case <-time.After(testwait.HangGuard):
+					t.Fatal("the viewer has not connected")
+				}
+				connected := time.Now()
+				setups = append(setups, connected.Sub(offered))
+				waits = append(waits, fixture.NextFrame(t, v).At.Sub(connected))
+				if got := fixture.ServingNode(v.Session.Location()); got != n.Name {
+					t.Fatalf("got a viewer on %s, want it on %s", got, n.Name)
+				}
+				v.Close(t)
+				stop()
+			}
+			t.Logf("from %v to %v, after a median of %v to connect", slices.Min(waits), slices.Max(waits), harness.Percentile(setups, 50))
+			realtime.AtMost(t, "median time from DTLS to the first sound", harness.Percentile(waits, 50), 300*time.Millisecond)
 		})
 	}
 }
