@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	aacformat "github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
 	"github.com/sluicemedia/sluice/internal/test/camera"
@@ -235,6 +236,41 @@ func TestOriginalFollowsTheRoom(t *testing.T) {
 		sound := slices.DeleteFunc(all, func(data []byte) bool { return bytes.Equal(data, format.Silence()) })
 		if got := time.Duration(len(sound)) * format.FrameDuration(); (got - 20*time.Second).Abs() > 100*time.Millisecond {
 			t.Errorf("got %v of sound, want 20 s", got)
+		}
+	})
+}
+
+// The encoder's clock loses 3.6 s in the hour. Nothing reads the stream meanwhile.
+func TestUnwatchedOriginalKeepsTheVideoClock(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		r := fixture.StartRoom(t)
+		format := aacformat.Format{Rate: 8000, Channels: 1} // for few frames
+		audio := &bridge.Format{Codec: bridge.AAC, Rate: format.Rate, Channels: format.Channels, Config: format.Config()}
+		w, err := connect(t, r.Node, r.StreamKey().Secret, audio, h264)
+		if err != nil {
+			t.Fatal(err)
+		}
+		step := format.FrameDuration()
+		for n := range int(time.Hour / step) {
+			for _, f := range []bridge.Frame{frame(audio, n), frame(h264, n)} {
+				f.PTS, f.DTS = time.Duration(n)*step, time.Duration(n)*step
+				if err := w.Write(f); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(step + step/1000)
+		}
+		follower, err := r.Node.Rooms().Follow("demo")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer follower.Close()
+		offer := follower.Offers()[0]
+		sound, reported, _ := offer.Original.Moment(time.Now())
+		picture, _, _ := offer.Tracks[0].Moment(time.Now())
+		if offset := rtptime.Duration(int64(sound), int64(format.Rate)) - rtptime.Duration(int64(picture), 90000); !reported || offset.Abs() > maxSyncError {
+			t.Errorf("got the original's clock %v ahead of the video's (reported: %t), want at most %v", offset, reported, maxSyncError)
 		}
 	})
 }
