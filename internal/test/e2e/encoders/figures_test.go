@@ -83,3 +83,7 @@ func TestE2EMixFigures(t *testing.T) {
 		})
 	}
 }
+
+func TestE2EHLSCutFigures(t *testing.T) {
+	realtime.AtMost(t, "stalls of hls.js", playThroughCuts(t), 0)
+}

@@ -57,17 +57,21 @@ func (p Page) WaitMessage(text string) {
 }
 
 // HearTone waits until the decoded audio is the publisher's 440 Hz.
-func (p Page) HearTone() {
+func (p Page) HearTone() { p.Hear(440) }
+
+// Hear waits until the decoded audio is a tone, or silence if hertz is 0.
+func (p Page) Hear(hertz int) {
 	p.Run(`void (window.analyser ??= ((context) => {
 		const analyser = new AnalyserNode(context, {fftSize: 8192});
 		context.createMediaElementSource(q('video')).connect(analyser).connect(context.destination);
 		return analyser;
 	})(new AudioContext()))`, nil)
-	p.Until(`((levels) => {
+	p.Until(fmt.Sprintf(`((levels) => {
 		analyser.getFloatFrequencyData(levels);
 		const peak = Math.max(...levels);
-		return peak > -60 && Math.abs(levels.indexOf(peak) * analyser.context.sampleRate / analyser.fftSize - 440) < 20;
-	})(new Float32Array(analyser.frequencyBinCount))`)
+		const heard = peak > -60 ? levels.indexOf(peak) * analyser.context.sampleRate / analyser.fftSize : 0;
+		return Math.abs(heard - %d) < 20;
+	})(new Float32Array(analyser.frequencyBinCount))`, hertz))
 }
 
 // Choose presses an item of the More menu, and leaves the menu closed.
