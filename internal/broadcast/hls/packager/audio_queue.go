@@ -59,6 +59,9 @@ func (q *audioQueue) grace() time.Duration {
 	return playout.AudioGrace + flowingGrace
 }
 
+// complete reports whether the frames reach a time even if they are placed early.
+func (q *audioQueue) complete(until time.Duration) bool { return q.Newest-audioTolerance >= until }
+
 func (q *audioQueue) push(f playout.AudioFrame, now time.Duration) {
 	if len(q.frames) >= maxAudioFrames {
 		q.frames = slices.Delete(q.frames, 0, maxAudioFrames/2)

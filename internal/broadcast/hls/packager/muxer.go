@@ -110,7 +110,7 @@ func (m *muxer) ready(now time.Duration) bool {
 	for _, v := range m.video {
 		ahead = max(ahead, v.Newest-horizon)
 	}
-	if m.audio != nil && m.audio.Newest < horizon && ahead < maxSkew && !m.audio.Overdue(horizon+m.audio.grace(), now) {
+	if m.audio != nil && !m.audio.complete(horizon) && ahead < maxSkew && !m.audio.Overdue(horizon+m.audio.grace(), now) {
 		m.audioAwaited = now
 		return false
 	}

@@ -175,6 +175,26 @@ func TestPlaylistInvariants(t *testing.T) {
 	}
 }
 
+// A frame is placed up to audioTolerance from its time, so a part may need one that begins after its end.
+func TestPartWaitsForItsLastAudioFrame(t *testing.T) {
+	t.Parallel()
+	for offset := -audioTolerance; offset <= audioTolerance; offset += 3 * time.Millisecond {
+		b := newBench(t, minTarget, frames.Opus, frames.H264)
+		pictures, video := 0, &format{codecs: "avc1.42e01f", width: 160, height: 80, init: []byte("init")}
+		for f, end := b.audio.silence, b.now+5*time.Second; b.now < end; b.step(f.Duration) {
+			if at := timelineStart + time.Duration(pictures)*time.Second/30; at < b.now+200*time.Millisecond { // the video is ahead
+				b.video[0].push(frame{at: at, tick: int64(pictures), arrived: b.now, key: pictures%60 == 0, data: []byte{1}, format: video}, b.now)
+				pictures++
+			}
+			f.At = b.now + offset
+			b.audio.push(f, b.now+f.Duration)
+		}
+		if b.replaced > 0 {
+			t.Errorf("with an offset of %v, silence replaced %v", offset, b.replaced)
+		}
+	}
+}
+
 func TestTicksAfterYears(t *testing.T) {
 	const age = 10 * 365 * 24 * time.Hour
 	seconds := int64(age / time.Second)
