@@ -24,6 +24,8 @@ const (
 	// maxReportError is how far a sender report may deviate from the arriving packets.
 	// A report beyond that is wrong or refers to obsolete timestamps.
 	maxReportError = 10 * time.Second
+	// staleArrival is the time without packets after which drift explains a deviating report.
+	staleArrival = 10 * time.Minute
 	// maxNTPStep is how late a sender report may be before the delay is attributed to
 	// the publisher's clock rather than the network.
 	maxNTPStep = 2 * time.Second
@@ -158,8 +160,12 @@ func (t *trackTiming) senderReport(ntp uint64, timestamp uint32, arrived time.Ti
 	if ntp == 0 {
 		return // RFC 3550: the sender has no notion of time
 	}
-	if t.received && abs(t.ticks(int32(timestamp-t.arrival.timestampAt(at, t.rate)))) > maxReportError {
+	switch deviation := abs(t.ticks(int32(timestamp - t.arrival.timestampAt(at, t.rate)))); {
+	case !t.received:
+	case deviation > maxReportError:
 		return
+	case deviation > maxSlew && at-t.moved > staleArrival:
+		t.arrival, t.moved = clockMapping{timestamp, at}, at
 	}
 	t.claim.sample(t, ntp, timestamp, at)
 }

@@ -308,3 +308,26 @@ func FuzzSenderReport(f *testing.F) {
 		}
 	})
 }
+
+// Opus that is made on demand may have no packets for days, while the encoder's clock drifts.
+func TestSleepingTrackStaysInSync(t *testing.T) {
+	for _, asleep := range []time.Duration{time.Hour, 48 * time.Hour} {
+		now := time.Unix(1, 0)
+		g := newTiming(now)
+		video, audio := g.newTrack(1000), g.newTrack(1000)
+		audio.arrived(0, now)
+		var timestamp uint32
+		for range asleep / time.Second {
+			now, timestamp = now.Add(time.Second+200*time.Microsecond), timestamp+1000
+			video.arrived(timestamp, now)
+			video.senderReport(uint64(timestamp/1000)<<32, timestamp, now)
+			audio.senderReport(uint64(timestamp/1000)<<32, timestamp, now)
+		}
+		now = now.Add(100 * time.Millisecond) // the converter's delay
+		audio.arrived(timestamp, now)
+		picture, _ := video.clock(now)
+		if sound, _ := audio.clock(now); abs(audio.ticks(int32(sound-picture))) > time.Millisecond {
+			t.Errorf("after %v the sound is at %d ms, and the picture at %d ms", asleep, sound, picture)
+		}
+	}
+}

@@ -31,7 +31,7 @@ const (
 	// converterDelay is more audio than ffmpeg holds back until it gets the next frame.
 	converterDelay = 200 * time.Millisecond
 	// maxBacklog is how much audio skipsBacklog leaves.
-	maxBacklog = 100 * time.Millisecond
+	maxBacklog = opusDuration
 	// How long ffmpeg may produce nothing, at first and later.
 	converterStartup, converterStall = 20 * time.Second, 5 * time.Second
 	minBackoff, maxBackoff           = time.Second, 30 * time.Second
