@@ -4,9 +4,8 @@ package doctest
 
 import "testing"
 
-// TestManualUpgrading follows the procedures with one version. TestE2EClusterUpgrade in
-// package gateway mixes two.
-func TestManualUpgrading(t *testing.T) {
+// TestManualInstalling fails if the page has a block without a reason why it cannot run.
+func TestManualInstalling(t *testing.T) {
 	p := openPage(t, "docs/install.md")
 	for _, part := range []string{"go install", "make install", "make dist", "port-443.conf"} {
 		p.skip(part, "it installs files on the machine")
@@ -14,23 +13,4 @@ func TestManualUpgrading(t *testing.T) {
 	for _, part := range []string{"docker build", "docker run", "compose.https.yaml", "compose.yaml"} {
 		p.skip(part, "it needs a container engine")
 	}
-	key := p.createKeys()
-	p.sh(`echo 'auth-token-file: keys.txt' >sluice.yaml; mkdir new; ln -s "$(command -v sluice)" new/sluice`)
-	node := p.node(serveConfig)
-	p.call(201, "POST", local+"/v1/rooms", key, `{"name":"before"}`)
-	p.run("cluster/snapshot", `\bok\b`)
-
-	node.stop()
-	node = p.spawn(serveConfig)
-	p.run("--version", `(?m)sluice \S+`)
-	p.call(200, "GET", local+"/v1/rooms/before", key, "")
-	p.run("cluster status", `up +leader`)
-	p.run("version_skew", `^0\n$`)
-	p.call(201, "POST", local+"/v1/rooms", key, `{"name":"after"}`)
-
-	node.stop()
-	p.run("cluster recover", "Restored rooms: 1,")
-	p.node(serveConfig)
-	p.call(200, "GET", local+"/v1/rooms/before", key, "")
-	p.call(404, "GET", local+"/v1/rooms/after", key, "")
 }

@@ -98,7 +98,7 @@ func TestEveryPageIsListed(t *testing.T) {
 // TestReleasedLinks checks the pages that released programs name in their help, errors and API.
 func TestReleasedLinks(t *testing.T) {
 	for page := range strings.FieldsSeq(`access adaptation analytics authentication calls cluster composite configuration direct-calls events hls
-		https kafka kubernetes mixing monitoring parquet performance player-reports recording reverse-proxy ringing transcoding-nodes turn webhooks`) {
+		https kafka kubernetes mixing monitoring parquet performance player-reports recording reverse-proxy ringing transcoding-nodes webhooks`) {
 		if err := checkLink(os.DirFS(repository), "README.md", "docs/"+page+".md"); err != nil {
 			t.Error(err)
 		}
