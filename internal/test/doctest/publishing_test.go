@@ -55,7 +55,7 @@ func TestManualFFmpeg(t *testing.T) {
 }
 
 func TestManualGStreamer(t *testing.T) {
-	p := openPage(t, "docs/publishing.md", "GStreamer")
+	p := openPage(t, "docs/reference/gstreamer.md")
 	p.skip("whipclientsink", "Debian does not package gst-plugins-rs")
 	p.skip("whepsrc", "Debian does not package gst-plugins-rs")
 	key := p.initialize()

@@ -10,6 +10,8 @@ func TestManualRecording(t *testing.T) {
 	p.publish(local, "demo", p.startSecured())
 	p.run("recording verify")
 	p.sh("ffprobe -v error -show_entries stream=codec_name:format=duration talk.mp4", "h264", "opus", `duration=[1-9]\d\.`)
+	link := p.value(p.take("sh", ".parts[0].url"))
+	p.sh("curl -fsS '" + link + "' | cmp - talk.mp4")
 }
 
 func TestManualComposite(t *testing.T) {
