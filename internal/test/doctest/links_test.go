@@ -106,7 +106,7 @@ func TestReleasedLinks(t *testing.T) {
 }
 
 func TestGuidesStayShort(t *testing.T) {
-	const limit = 45_000
+	const limit = 36_000
 	words := 0
 	for _, name := range markdownFiles(t) {
 		if path.Dir(name) == "docs" {
