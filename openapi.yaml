@@ -2296,6 +2296,29 @@ paths:
     get: { tags: [operation], summary: "Call page, where each participant publishes and plays the others", security: [], responses: *html }
     head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
+  /wall:
+    get:
+      tags: [operation]
+      summary: Page that shows the cameras of several rooms
+      security: []
+      parameters: &wallParameters
+        - { name: rooms, in: query, schema: { type: string }, description: "Entries `ROOM` or `ROOM/PUBLICATION`, separated by commas. The page shows at most 64 tiles. Default: it asks for the rooms." }
+      responses: *html
+    head: { tags: [operation], summary: Same as GET, security: [], parameters: *wallParameters, responses: *html }
+    options: *options
+  /recordings:
+    get:
+      tags: [operation]
+      summary: Redirect to the admin page's tab of all recordings
+      security: []
+      responses: &allRecordingsResponses
+        "302":
+          description: "`Location` names `/admin?view=recordings`, as a relative URL."
+          headers:
+            Location: { required: true, schema: { type: string } }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *allRecordingsResponses }
+    options: *options
   /recordings/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get: { tags: [operation], summary: "Page that starts, lists and plays a room's recordings", security: [], responses: *html }

@@ -76,6 +76,8 @@ type Pages struct {
 	Admin http.Handler
 	// Recordings lists and plays a room's recordings; for "/recordings/{room}".
 	Recordings http.Handler
+	// Wall shows the cameras of several rooms; for "/wall".
+	Wall http.Handler
 	// Assets serves scripts, styles and images; for every path below "/assets/".
 	Assets http.Handler
 	// Client serves the browser client, which loads its modules from Assets; for "sluice.js",
@@ -136,6 +138,7 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		Call:       pageOf("meet/meet.html", forDialing),
 		Admin:      page("admin/admin.html"),
 		Recordings: page("recordings/recordings.html"),
+		Wall:       page("wall/wall.html"),
 		Client:     newClientHandler(files, version, hlsjs.Source(embedsHLSJS, cfg.HLSJSURL)),
 		Assets:     &assetHandler{files: files, version: version},
 	}, nil

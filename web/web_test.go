@@ -22,6 +22,7 @@ import (
 func pagesOf(p *web.Pages) map[string]http.Handler {
 	return map[string]http.Handler{
 		"/": p.Index, "/play/room": p.Play, "/publish/room": p.Publish, "/meet/room": p.Meet, "/call": p.Call, "/admin": p.Admin, "/recordings/room": p.Recordings,
+		"/wall": p.Wall,
 	}
 }
 
@@ -476,6 +477,7 @@ func TestReferencedElementsExist(t *testing.T) {
 	scripts := map[string][]string{
 		"index":      {"index/index.js"},
 		"play":       {"play/play.js", "shared/chatpanel.js", "play/choice.js", "play/controls.js", "play/share.js", "play/stats.js", "play/status.js", "shared/chat.js"},
+		"wall":       {"wall/wall.js", "wall/chooser.js", "wall/grid.js"},
 		"publish":    {"publish/publish.js", "publish/room.js", "shared/chat.js", "shared/chatpanel.js"},
 		"meet":       {"meet/meet.js", "meet/lobby.js", "meet/panel.js", "shared/chat.js", "meet/tiles/tiles.js"},
 		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "admin/tasks.js", "admin/ready.js", "shared/widgets.js"},

@@ -44,6 +44,8 @@ func (h *Handlers) Routes() []api.Route {
 		get("/admin", page(h.Pages.Admin)),
 		get("/meet/:room", h.withPreview(page(h.Pages.Meet))),
 		get("/call", page(h.Pages.Call)),
+		get("/wall", page(h.Pages.Wall)),
+		get("/recordings", page(http.HandlerFunc(redirectToRecordings))),
 		get("/recordings/:room", page(h.Pages.Recordings)),
 		get("/client/v1/sluice.js", file(h.Pages.Client)),
 		get("/client/v1/player.js", file(h.Pages.Client)),
@@ -59,6 +61,18 @@ func (h *Handlers) openAPI(w http.ResponseWriter, _ *api.Request) error {
 	w.Header().Set("Content-Type", "application/yaml")
 	_, _ = w.Write(h.OpenAPI) // fails only if the client has disconnected
 	return nil
+}
+
+// redirectToRecordings redirects to the admin page's tab of all recordings. The location is
+// relative, unlike that of http.Redirect, so that it keeps a proxy's path prefix.
+func redirectToRecordings(w http.ResponseWriter, r *http.Request) {
+	location := "admin?view=recordings"
+	if strings.HasSuffix(r.URL.Path, "/") {
+		location = "../" + location
+	}
+	w.Header().Set("Location", location)
+	w.Header().Set("Cache-Control", httpx.NoStore)
+	w.WriteHeader(http.StatusFound)
 }
 
 // withPreview gives the page of a public room its title and poster. The page of a private room

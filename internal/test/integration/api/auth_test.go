@@ -225,6 +225,10 @@ var requiredToken = map[string]string{
 	"POST /v1/webhooks/dead/:letter/replay":           "all-admin-key",
 	"POST /v1/webhooks/replay":                        "all-admin-key",
 	"POST /v1/webhooks/test":                          "all-admin-key",
+	"GET /wall":                                       "",
+	"HEAD /wall":                                      "",
+	"GET /recordings":                                 "",
+	"HEAD /recordings":                                "",
 	"GET /call":                                       "",
 	"HEAD /call":                                      "",
 	"GET /admin":                                      "", // the page asks for a token itself

@@ -160,6 +160,8 @@ var accessMatrix = map[string]string{
 	"GET /play":             everyCaller,
 	"GET /publish":          everyCaller,
 	"GET /meet":             everyCaller,
+	"GET /wall":             everyCaller,
+	"GET /recordings":       everyCaller,
 	"GET /call":             everyCaller,
 	"GET /admin":            everyCaller,
 	"GET /play/:room":       everyCaller,

@@ -1,0 +1,71 @@
+/**
+ * The page /wall, which shows the cameras of several rooms.
+ *
+ * Query: ?rooms=a,b,c/name lists rooms, and single publications.
+ * Fragment: #token=… for all rooms, and #token.ROOM=… or #invite.ROOM=… for one (never in the query: servers log it).
+ * @module
+ */
+import { Access } from '../shared/access.js';
+import { $, $input, parseLocation, setText, setTitle, show } from '../shared/ui.js';
+import { showChooser } from './chooser.js';
+import { Grid } from './grid.js';
+import { parseEntry, splitList, takeCredentials } from './link.js';
+import { WallRoom } from './room.js';
+
+const MAX_TILES = 64;
+const REFRESH_MS = 15000;
+
+const { base, query } = parseLocation('');
+const items = splitList(query.getAll('rooms').join(','));
+const entries = items.slice(0, MAX_TILES).map(parseEntry);
+const { common, byRoom } = takeCredentials([...new Set(entries.map(({ room }) => room))]);
+// A public room refuses a bad token but plays without one.
+const fallbacks = [...[common.token, common.adminToken].filter(Boolean), ''];
+const rooms = new Map([...byRoom].map(([name, credentials]) => [name, new WallRoom(base, name, new Access(base, name, credentials, fallbacks))]));
+const grid = new Grid();
+
+/** Returns the cameras in the order of the link. A room that is not known to have several shows its program. */
+function listCameras() {
+  /** @type {Map<string, import('./grid.js').Camera>} */
+  const cameras = new Map();
+  for (const entry of entries) {
+    const room = /** @type {WallRoom} */ (rooms.get(entry.room));
+    const expand = entry.publication === '' && room.publications.size > 1;
+    const names = expand ? [...room.publications].sort(new Intl.Collator('en', { numeric: true }).compare) : [entry.publication];
+    for (const publication of names) cameras.set(publication ? `${room.name}/${publication}` : room.name, { room, publication });
+  }
+  return [...cameras];
+}
+
+function draw() {
+  const cameras = listCameras();
+  grid.update(new Map(cameras.slice(0, MAX_TILES)));
+  show($('too-many'), Math.max(items.length, cameras.length) > MAX_TILES);
+  drawTokenForm();
+}
+
+function drawTokenForm() {
+  const shown = grid.enlarged ? [grid.enlarged.room] : [...rooms.values()];
+  show($('token-form'), shown.some((room) => room.refused));
+  setText($('token-label'), grid.enlarged ? 'Token or password for this room' : 'Token for the private rooms');
+}
+
+$('token-form').addEventListener('submit', (event) => {
+  event.preventDefault();
+  const input = $input('token').value;
+  $input('token').value = '';
+  if (grid.enlarged) {
+    grid.enlarged.room.useInput(input);
+    return;
+  }
+  common.token = input;
+  location.reload();
+});
+grid.addEventListener('change', drawTokenForm);
+for (const room of rooms.values()) room.addEventListener('change', draw);
+setInterval(() => { for (const room of grid.activeRooms) room.refresh(); }, REFRESH_MS);
+
+setTitle('Camera wall');
+setText($('too-many'), `A wall shows at most ${MAX_TILES} cameras. Open the others in a second wall.`);
+if (entries.length > 0) draw();
+else showChooser(base, common.adminToken || common.token);
