@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +38,7 @@ type Config struct {
 	Port    *link.Port   // cluster port; nil for a single node. The caller closes it after the Node
 	Join    []string     // HOST:PORT of other nodes; a host name may resolve to several
 	Expect  int          // number of new nodes that bootstrap a cluster; 0 only joins an existing one
+	Voters  []string     // names of the nodes that may vote while this one leads; empty: any
 	Load    func() Load  // returns this node's load; called several times a second; may be nil
 	Handler http.Handler // serves requests from other nodes, except paths under /registry/
 
@@ -82,6 +84,7 @@ type Node struct {
 	ties             tieBreaker
 
 	forgetAfter time.Duration
+	voterList   voterList
 
 	ctx     context.Context //nolint:containedctx // the node's lifetime
 	stop    context.CancelFunc
@@ -124,6 +127,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		log: cfg.Log, name: cfg.Node, url: cfg.URL, region: cfg.Region, load: cfg.Load, ready: make(chan struct{}), proposals: make(chan proposal, 4*maxBatch),
 		netFault: cfg.netFault, port: cfg.Port, version: cmp.Or(cfg.version, commandVersion),
 	}
+	n.voterList.names = slices.Compact(slices.Sorted(slices.Values(cfg.Voters)))
 	n.forgetAfter = cfg.forgetAfter
 	if n.forgetAfter == 0 {
 		n.forgetAfter = forgetAfter

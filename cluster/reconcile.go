@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -93,6 +94,7 @@ func votersFor(nodes int) int {
 type plan struct {
 	self    string // the leader's voter ID
 	last    uint64 // the leader's last log index
+	listed  int    // the length of the list of voters; 0 without one
 	members []memberStatus
 	gone    []raft.ServerID // raft servers that are no longer members
 }
@@ -100,17 +102,19 @@ type plan struct {
 // memberStatus is a member together with its raft role and health.
 type memberStatus struct {
 	Member
-	server  *raft.Server // nil if it is not in the raft configuration
-	healthy bool         // it is up and sends heartbeats
-	logged  uint64       // its last log index
-	lost    bool         // dead for longer than forgetAfter
-	home    bool         // see markHome
+	server   *raft.Server // nil if it is not in the raft configuration
+	healthy  bool         // it is up and sends heartbeats
+	logged   uint64       // its last log index
+	lost     bool         // dead for longer than forgetAfter
+	unlisted bool         // there is a list of voters, which lacks it
+	home     bool         // see markHome
 }
 
 func (s memberStatus) votes() bool { return s.server != nil && s.server.Suffrage == raft.Voter }
 
 func (n *Node) plan(members []Member) plan {
-	p := plan{self: n.voter, last: n.raft.LastIndex()}
+	listed := n.listedVoters(members)
+	p := plan{self: n.voter, last: n.raft.LastIndex(), listed: len(listed)}
 	servers := map[string]*raft.Server{}
 	for _, s := range n.view.servers() {
 		servers[string(s.ID)] = &s
@@ -118,7 +122,9 @@ func (n *Node) plan(members []Member) plan {
 	for _, m := range members {
 		b, alive := n.heartbeatTracker.latest(m.Node)
 		s := memberStatus{Member: m, server: servers[m.Voter], healthy: m.State == Up && m.Address != "" && alive, logged: b.Logged}
-		s.lost = n.heartbeatTracker.deadFor(m) > n.forgetAfter
+		s.unlisted = len(listed) > 0 && !slices.Contains(listed, m.Node)
+		deadFor := n.heartbeatTracker.deadFor(m)
+		s.lost = deadFor > n.forgetAfter || s.unlisted && deadFor > forgetUnlistedAfter
 		if s.server != nil && m.State == Dead { // a renamed node leaves a dead member with the same voter ID
 			for _, other := range members {
 				if other.Voter == m.Voter && other.State != Dead {
@@ -150,33 +156,36 @@ func (p plan) next() membershipChange {
 		return removeServer(p.gone[0])
 	}
 	p.markHome()
-	var voters, lostVoters []memberStatus
+	var voters []memberStatus
+	replaces := false // a voter needs a successor
 	for _, m := range p.members {
 		if m.server != nil && m.healthy && m.server.Address != raftAddress(m.Node, m.Address) {
 			return addServer(m, m.votes())
 		}
 		if m.votes() {
 			voters = append(voters, m)
-			if m.lost {
-				lostVoters = append(lostVoters, m)
-			}
+			replaces = replaces || m.lost || m.unlisted
 		}
 	}
-	want := votersFor(len(p.members))
-	if len(voters) > want {
-		return removeServer(p.surplus(voters))
-	}
-	if len(voters) < want || len(lostVoters) > 0 {
+	want := p.wantedVoters(len(voters))
+	switch {
+	case len(voters) > want:
+		if c := p.demote(voters); c != nil {
+			return c
+		}
+	case len(voters) < want || replaces:
 		if c := p.promote(p.candidate(false)); c != nil {
 			return c
 		}
-	} else if m := p.homeCandidate(voters); m != nil {
-		return p.promote(m)
+	default:
+		if m := p.homeCandidate(voters); m != nil {
+			return p.promote(m)
+		}
 	}
 	for _, m := range p.members {
 		switch {
 		case m.votes():
-		case m.server != nil && (len(voters) == want && len(lostVoters) == 0 || !m.healthy):
+		case m.server != nil && (len(voters) == want && !replaces || !m.healthy || m.unlisted):
 			return removeServer(m.server.ID) // its promotion is no longer needed or possible
 		case m.lost && m.server == nil:
 			return removeMember(m.Member)
@@ -216,7 +225,7 @@ func (p plan) surplus(voters []memberStatus) raft.ServerID {
 func (p plan) candidate(onlyHome bool) (best *memberStatus) {
 	for i, m := range p.members {
 		switch {
-		case !m.healthy || m.votes() || onlyHome && !m.home:
+		case !m.healthy || m.unlisted || m.votes() || onlyHome && !m.home:
 		case best == nil, best.server == nil && (m.server != nil || m.home && !best.home):
 			best = &p.members[i]
 		}

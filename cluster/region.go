@@ -21,6 +21,9 @@ const homeVotes = 3
 func (p plan) markHome() {
 	members, votes := map[string]int{}, map[string]int{}
 	for _, m := range p.members {
+		if m.unlisted {
+			continue
+		}
 		if m.Region == "" {
 			return
 		}

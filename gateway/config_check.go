@@ -21,6 +21,7 @@ import (
 
 const (
 	defaultMediaPort = 8189
+	maxListedVoters  = 100
 	// Clients send a consent check every 5 s (RFC 7675 section 5.1), and one may be
 	// lost.
 	minConsentTimeout, maxConsentTimeout = 10 * time.Second, 10 * time.Minute
@@ -197,6 +198,14 @@ func (c *Config) checkCluster() error {
 		if other, _, err := splitAddress(address); err != nil || other == "" {
 			errs = append(errs, fmt.Errorf("join: %q is not HOST:PORT", address))
 		}
+	}
+	for _, voter := range c.ClusterVoters {
+		if !node.ValidID(voter) {
+			errs = append(errs, fmt.Errorf("cluster-voters: %q is not the name of a node, as in --node", voter))
+		}
+	}
+	if len(c.ClusterVoters) > maxListedVoters {
+		errs = append(errs, fmt.Errorf("cluster-voters: more than %d names; three or five are enough", maxListedVoters))
 	}
 	switch {
 	case c.BootstrapExpect != 0 && c.BootstrapExpect != 1 && c.BootstrapExpect != 3 && c.BootstrapExpect != 5:

@@ -52,7 +52,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	}
 	g.node, err = node.Open(ctx, node.Config{
 		ID: id, Dir: cfg.Data, URL: cfg.NodeURL, Region: cfg.Region, Memory: g.memory, Log: g.log, Env: cfg.Env,
-		Listen: unlessOff(cfg.Cluster), Join: cfg.Join, Expect: cfg.BootstrapExpect, Identity: cfg.identity(),
+		Listen: unlessOff(cfg.Cluster), Join: cfg.Join, Expect: cfg.BootstrapExpect, Voters: cfg.ClusterVoters, Identity: cfg.identity(),
 	})
 	if err != nil {
 		return err

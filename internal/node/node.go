@@ -33,6 +33,7 @@ type Config struct {
 	Listen   string // HOST:PORT for other nodes; "" for a single node
 	Join     []string
 	Expect   int
+	Voters   []string
 	Identity link.IdentityConfig
 
 	Memory *memory.Ledger // may be nil
@@ -68,7 +69,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 			return nil, err
 		}
 		n.port.Charge(cfg.Memory)
-		registry.Port, registry.Join, registry.Expect = n.port, cfg.Join, cfg.Expect
+		registry.Port, registry.Join, registry.Expect, registry.Voters = n.port, cfg.Join, cfg.Expect, cfg.Voters
 		registry.Load, registry.Handler = n.Load, http.HandlerFunc(n.servePeer)
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)

@@ -51,19 +51,27 @@ func startMachines(t *testing.T, relay, keyFile string) *machines {
 	}
 	cfg.URL, cfg.Relay, cfg.AuthKeyFile, cfg.RecordMinFree, cfg.DrainDeadline = publicURL, relay, keyFile, 0, 30*time.Second
 	cfg.Join, cfg.BootstrapExpect = []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}, 3
+	cfg.ClusterVoters = []string{"n1", "n2", "n3"}
 	cfg.TURN, cfg.Admin = "127.0.0.1:0", "127.0.0.1:0"
 	ms := &machines{t: t}
-	for i, address := range cfg.Join {
-		cfg.Node, cfg.Cluster, cfg.Data = fmt.Sprint("n", i+1), address, t.TempDir()
-		cfg.HTTP, cfg.Media = fmt.Sprint("127.0.0.1:", 8001+i), fmt.Sprint("127.0.0.1:", 9001+i)
-		cfg.RTMP = cfg.HTTP
-		ms.all = append(ms.all, &machine{name: cfg.Node, cfg: cfg})
+	for range cfg.Join {
+		ms.add(cfg)
 	}
 	ms.boot(ms.all...)
 	for _, m := range ms.all { // a node is ready before it has a vote
 		testwait.Eventually(t, "all nodes vote", func() bool { return len(m.Registry().Status().Voters) == len(ms.all) })
 	}
 	return ms
+}
+
+// add returns a further machine, which has yet to boot.
+func (ms *machines) add(cfg gateway.Config) *machine {
+	n := len(ms.all) + 1
+	cfg.Node, cfg.Cluster, cfg.Data = fmt.Sprint("n", n), fmt.Sprint("127.0.0.1:", 7000+n), ms.t.TempDir()
+	cfg.HTTP, cfg.Media = fmt.Sprint("127.0.0.1:", 8000+n), fmt.Sprint("127.0.0.1:", 9000+n)
+	cfg.RTMP = cfg.HTTP
+	ms.all = append(ms.all, &machine{name: cfg.Node, cfg: cfg, down: true})
+	return ms.all[n-1]
 }
 
 // boot starts the machines' nodes, and waits until they are ready.

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// forgetUnlistedAfter replaces forgetAfter for a member that may not vote. An autoscaler has
+// probably removed it.
+const forgetUnlistedAfter = 30 * time.Second
+
+// voterList holds Config.Voters. Only the goroutine of reconcile uses it.
+type voterList struct {
+	names  []string // without duplicates
+	warned bool
+}
+
+// listedVoters returns the names that may vote, or nil if any member may.
+func (n *Node) listedVoters(members []Member) []string {
+	l := &n.voterList
+	missing := slices.DeleteFunc(slices.Clone(l.names), func(name string) bool {
+		return slices.ContainsFunc(members, func(m Member) bool { return m.Node == name })
+	})
+	ignored := len(missing) == len(l.names)
+	if len(missing) > 0 && (ignored || len(members) >= len(l.names)) && !l.warned { // fewer members may still be joining
+		l.warned = true
+		n.log.Warn("cluster-voters names nodes that are not members", "names", missing, "list_ignored", ignored)
+	}
+	if ignored {
+		return nil
+	}
+	return l.names
+}
+
+// wantedVoters returns the target for a cluster with a number of voters. Only listed members raise it,
+// but a mistyped name or a node that has yet to join does not lower it.
+func (p plan) wantedVoters(voters int) int {
+	eligible := 0
+	for _, m := range p.members {
+		if !m.unlisted {
+			eligible++
+		}
+	}
+	return votersFor(max(eligible, min(voters, p.listed)))
+}
+
+// demote returns the step that takes a surplus vote away. An unlisted voter goes before a listed one
+// that is not lost, but if it is healthy, demote returns nil until the listed voters are too.
+func (p plan) demote(voters []memberStatus) membershipChange {
+	var listed, unlisted []memberStatus
+	for _, m := range voters {
+		if m.unlisted {
+			unlisted = append(unlisted, m)
+		} else {
+			listed = append(listed, m)
+		}
+	}
+	if len(unlisted) == 0 || slices.ContainsFunc(listed, func(m memberStatus) bool { return m.lost }) {
+		return removeServer(p.surplus(voters))
+	}
+	isUnhealthy := func(m memberStatus) bool { return !m.healthy && m.Voter != p.self }
+	switch id := p.surplus(unlisted); {
+	case !slices.ContainsFunc(unlisted, isUnhealthy) && slices.ContainsFunc(listed, isUnhealthy):
+		return nil
+	case string(id) == p.self: // the last unlisted voter, so the others are listed
+		return func(ctx context.Context, n *Node) error { return n.HandOver(ctx, listed[0].Node) }
+	default:
+		return removeServer(id)
+	}
+}

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestVotesMoveToListedNodes(t *testing.T) {
+	for list, want := range map[string]string{
+		"n4 n5 n6":       "n4 n5 n6",
+		"n3 n6 n1 n1 n1": "n1 n3 n6",
+		"n2 n3 n4 n5 n6": "n2 n3 n4 n5 n6",
+		"n6":             "n6",
+	} {
+		t.Run(list, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				t.Helper()
+				if got := strings.Join(votersAfterGrowth(t, list), " "); got != want {
+					t.Errorf("got the voters %s, want %s", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestListWithoutMembersIsIgnored(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		t.Helper()
+		if got := votersAfterGrowth(t, "a b c"); len(got) != 5 {
+			t.Errorf("got the voters %v, want five", got)
+		}
+	})
+}
+
+// votersAfterGrowth adds n4 to n6 to a cluster of n1 to n3.
+func votersAfterGrowth(t *testing.T, list string) []string {
+	t.Helper()
+	nodes := newTestNodes(t, 6)
+	for i, s := range nodes {
+		s.start(t, joining(nodes[:3], 3), func(c *Config) { c.Voters = strings.Fields(list) })
+		if i >= 2 {
+			time.Sleep(10 * time.Second)
+		}
+	}
+	leader, _ := leaderOf(t, nodes)
+	return slices.Sorted(slices.Values(leader.Status().Voters))
+}
+
+func TestMistypedNameCostsNoVote(t *testing.T) {
+	p := plan{listed: 3, members: []memberStatus{{}, {}, {unlisted: true}, {unlisted: true}, {unlisted: true}}}
+	for voters, want := range map[int]int{1: 1, 3: 3, 5: 3} {
+		if got := p.wantedVoters(voters); got != want {
+			t.Errorf("with %d voters: got %d, want %d", voters, got, want)
+		}
+	}
+}
+
+func TestUnlistedVoterStaysWhileAListedOneIsDown(t *testing.T) {
+	voter := func(name string, healthy, unlisted bool) memberStatus {
+		return memberStatus{Member: Member{Voter: name}, server: &raft.Server{ID: raft.ServerID(name)}, healthy: healthy, unlisted: unlisted}
+	}
+	for _, c := range []struct{ listedIsUp, unlistedIsUp, demotes bool }{{true, true, true}, {false, true, false}, {false, false, true}} {
+		voters := []memberStatus{voter("a", true, false), voter("b", true, false), voter("c", c.listedIsUp, false), voter("d", c.unlistedIsUp, true)}
+		if got := (plan{self: "a"}).demote(voters) != nil; got != c.demotes {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
