@@ -32,6 +32,7 @@ func TestChartOnKubernetes(t *testing.T) {
 		{"UpgradeFromRelease", testUpgradeFromRelease},
 		{"KeptSecrets", testKeptSecrets},
 		{"ScaleDownCheck", testScaleDownCheck},
+		{"Autoscaling", testAutoscaling},
 		{"ChangeVolumes", testChangeVolumes},
 		{"PodSecurity", testPodSecurity},
 		{"Warnings", testWarnings},
@@ -112,6 +113,33 @@ func testScaleDownCheck(r *release) {
 	r.awaitPods(1)
 }
 
+func testAutoscaling(r *release) {
+	const enabled = "autoscaling.enabled=true,"
+	wantSize := func(n int) {
+		r.t.Helper()
+		r.get("statefulset", "sluice").expect(r.t, map[string]any{"spec.replicas": float64(n)})
+	}
+	r.must(r.tryDeploy(releasedChart(r.t)))
+	r.must(r.try("helm", "upgrade", "sluice", chart, "--reuse-values", "--set=autoscaling.enabled=true"))
+	r.get("hpa", "sluice").expect(r.t, map[string]any{"spec.minReplicas": 3.0, "spec.maxReplicas": 10.0, "spec.behavior.scaleDown.selectPolicy": "Max"})
+	if set := r.kubectl("get", "statefulset", "sluice", "-o=yaml"); !strings.Contains(set, "value: sluice-0,sluice-1,sluice-2\n") {
+		r.t.Errorf("the first three pods are not the voters:\n%s", set)
+	}
+	r.kubectl("scale", "statefulset", "sluice", "--replicas=8") // as the autoscaler does
+	if notes := r.deploy(enabled + "autoscaling.targetCPU=1500m,autoscaling.scaleIn=false,drainSeconds=7200"); strings.Contains(notes, "cluster remove") {
+		r.t.Errorf("the notes say to remove running nodes:\n%s", notes)
+	}
+	r.get("hpa", "sluice").expect(r.t, map[string]any{"spec.behavior.scaleDown.selectPolicy": "Disabled"})
+	wantSize(8)
+	r.deploy(enabled + "replicas=7")
+	r.expectRefusal("Go to replicas=5 first", enabled+"replicas=3")
+	wantSize(8)
+	r.deploy(enabled + "replicas=9")
+	r.get("hpa", "sluice").expect(r.t, map[string]any{"spec.minReplicas": 9.0})
+	r.must(r.try("helm", "upgrade", "sluice", chart, "--set=replicas=7", "--force-conflicts"))
+	wantSize(7)
+}
+
 // testChangeVolumes follows "Resize a volume" in docs/kubernetes.md, except for the
 // expansion of the claims, which needs a storage driver.
 func testChangeVolumes(r *release) {
@@ -166,6 +194,7 @@ func testWarnings(r *release) {
 		"open=false":                   "",
 		"image.repository=sluice":      "names no registry",
 		"config.advertise=203.0.113.7": "config.advertise is ignored: use media.addresses",
+		"autoscaling.enabled=true":     "set config.record-store",
 		"config.turn=off":              "",
 		"config.turn=:3478":            "config.turn is ignored",
 		"config.turn-tls=:5349":        "use turnTLS.enabled",

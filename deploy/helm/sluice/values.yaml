@@ -4,6 +4,19 @@
 # Number of nodes. Three tolerate the loss of one, five the loss of two.
 replicas: 3
 
+# Adds and removes pods with the load. replicas, at least 3, is then the minimum, and only those pods vote.
+# See "Autoscaling" in docs/kubernetes.md.
+autoscaling:
+  enabled: false
+  # At most 100.
+  maxReplicas: 10
+  # Average CPU use of a pod, such as 2 or 1500m: about half of a machine. Empty: 70 % of resources.requests.cpu.
+  targetCPU: ""
+  # In the form of a HorizontalPodAutoscaler's metrics. They replace targetCPU.
+  metrics: []
+  # false: pods are only added.
+  scaleIn: true
+
 # An upgrade that could stop a majority of the voters is refused, unless this equals the new value of replicas.
 # See "Scale down" in docs/kubernetes.md.
 forceScaleDownTo: 0

@@ -4,6 +4,7 @@
 {{- if and .Values.ingress.enabled (hasPrefix "*" .Values.ingress.host) (not .Values.url) }}
 {{- fail "ingress.host is a wildcard: set url to the name that clients use" }}
 {{- end }}
+{{- if (.Values.autoscaling).enabled }}{{ include "sluice.checkAutoscaling" . }}{{ end }}
 {{- include "sluice.checkTurnTLS" . }}
 {{- include "sluice.checkStreamPorts" . }}
 {{- with include "sluice.installed" . | fromYaml }}
@@ -22,6 +23,17 @@
 {{- fail "bootstrapExpect must be more than half of replicas, or two clusters could form" }}
 {{- else }}
 {{- fail (printf "%d new nodes could form two clusters: install with replicas=%d, then upgrade to %d" $replicas $expect $replicas) }}
+{{- end }}
+{{- end }}
+
+{{- define "sluice.checkAutoscaling" -}}
+{{- $values := .Values.autoscaling }}
+{{- if lt (int .Values.replicas) 3 }}
+{{- fail "autoscaling needs replicas of at least 3: those pods are the voters" }}
+{{- else if lt ($values.maxReplicas | default 10 | int) (int .Values.replicas) }}
+{{- fail "autoscaling.maxReplicas is less than replicas" }}
+{{- else if not (or $values.targetCPU $values.metrics ((.Values.resources).requests).cpu) }}
+{{- fail "autoscaling has no target: set autoscaling.targetCPU or resources.requests.cpu" }}
 {{- end }}
 {{- end }}
 
@@ -49,10 +61,10 @@
 {{- end }}
 {{- end }}
 
-{{- /* Any pod may be a voter, so the check assumes that all the removed ones are. */ -}}
+{{- /* The check assumes that every removed pod that may vote does. */ -}}
 {{- define "sluice.checkScaleDown" -}}
 {{- $values := (first .).Values }}
-{{- $from := int (last .).spec.replicas }}
+{{- $from := include "sluice.possibleVoters" (last .) | int }}
 {{- $to := int $values.replicas }}
 {{- $lowest := sub $from (div (include "sluice.voters" $from) 2) }}
 {{- if and (lt $to $lowest) (ne (int $values.forceScaleDownTo) $to) }}

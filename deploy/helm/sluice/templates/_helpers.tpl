@@ -108,3 +108,25 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "sluice.installed" -}}
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.name" .) | toYaml }}
 {{- end }}
+
+{{- /* The number of pods of an installed StatefulSet that may vote. */ -}}
+{{- define "sluice.possibleVoters" -}}
+{{ get ((.metadata).annotations | default dict) "sluice/listed-voters" | default (.spec).replicas | int }}
+{{- end }}
+
+{{- /*
+The number of pods. With autoscaling it is still rendered, because removing the field would reset it to 1. Once the
+autoscaler has set it, Helm 4 may not change it, so a higher minimum is left to the autoscaler.
+*/ -}}
+{{- define "sluice.size" -}}
+{{- $size := int .Values.replicas }}
+{{- if (.Values.autoscaling).enabled }}
+{{- $installed := include "sluice.installed" . | fromYaml }}
+{{- $current := int ($installed.spec).replicas }}
+{{- $size = max $size $current }}
+{{- range ($installed.metadata).managedFields }}
+{{- if and $current (eq (toString .subresource) "scale") }}{{ $size = $current }}{{ end }}
+{{- end }}
+{{- end }}
+{{- $size }}
+{{- end }}

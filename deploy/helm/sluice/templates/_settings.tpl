@@ -42,6 +42,9 @@ shutdown-delay: use shutdownDelaySeconds
 {{- if not (include "sluice.isTurnOff" .) }}
 turn: TURN shares media.port, and only "off" is accepted here
 {{- end }}
+{{- if (.Values.autoscaling).enabled }}
+cluster-voters: autoscaling.enabled is set
+{{- end }}
 {{- if .Values.nodeURL }}
 node-url: nodeURL is set
 {{- end }}
@@ -115,6 +118,9 @@ a pod that restarts during an upgrade reads the new file, but keeps its old imag
 - {name: SLUICE_NODE, value: $(POD_NAME)}
 - {name: SLUICE_CLUSTER, value: "$(POD_NAME).{{ $nodes }}"}
 - {name: SLUICE_JOIN, value: "{{ $nodes }}"}
+{{- if (.Values.autoscaling).enabled }}
+- {name: SLUICE_CLUSTER_VOTERS, value: "{{ range $i := until (int .Values.replicas) }}{{ if $i }},{{ end }}{{ include "sluice.name" $ }}-{{ $i }}{{ end }}"}
+{{- end }}
 - {name: SLUICE_CLUSTER_CA, value: /etc/sluice/ca/ca.pem}
 - {name: SLUICE_HTTP, value: ":{{ include "sluice.httpPort" . }}"}
 {{- /* With hostNetwork, expose the admin port only if a ServiceMonitor needs it. */}}

@@ -16,6 +16,15 @@ The port of config.turn-tls is neither exposed nor allowed by the NetworkPolicy:
 trustedProxies is ignored: config.trusted-proxies is set.
 {{- end }}
 
+{{- if (.Values.autoscaling).enabled }}
+{{- if not (get (.Values.config | default dict) "record-store") }}
+The recordings of a pod that the autoscaler removes are unavailable until it returns: set config.record-store.
+{{- end }}
+{{- if .Values.media.addresses }}
+With autoscaling, media.addresses must list every Kubernetes node that may be added: a pod on another one does not start.
+{{- end }}
+{{- end }}
+
 {{- $secret := include "sluice.secret" . }}
 {{- $found := dict }}
 {{- if include "sluice.usesSecret" . }}{{ $found = lookup "v1" "Secret" .Release.Namespace $secret }}{{ end }}

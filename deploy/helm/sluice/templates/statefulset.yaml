@@ -10,9 +10,13 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "sluice.labels" . | nindent 4 }}
+  {{- if (.Values.autoscaling).enabled }}
+  annotations:
+    sluice/listed-voters: {{ quote .Values.replicas }}
+  {{- end }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "sluice.size" . }}
   # Start all pods at once, because bootstrapping needs bootstrapExpect of them. Updates are still sequential.
   podManagementPolicy: Parallel
   updateStrategy:
