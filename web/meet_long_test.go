@@ -83,3 +83,24 @@ func TestMeetEndsWithThePage(t *testing.T) {
 	p.run(chromedp.Navigate("about:blank"))
 	testwait.Eventually(t, "DELETE of both sessions", func() bool { return r.countRequests("DELETE /s/1") == 1 && r.countRequests("DELETE /s/2") == 1 })
 }
+
+func TestMeetDoesNotSaveParametersOfTheLink(t *testing.T) {
+	r := newFakeRoom(t)
+	p := openTab(t, newBrowser(t), r.url+meeting+"&video=none&audio=0&auto=1")
+	p.until(inCall)
+	choose := func(id, value string) {
+		eval[any](p, `Object.assign(document.getElementById(`+jsString(id)+`), { value: `+jsString(value)+` }).dispatchEvent(new Event('change'))`)
+	}
+	checkNextLobby := func(want string) {
+		t.Helper()
+		p.run(chromedp.Navigate(r.url + "/meet/garden"))
+		p.until(`document.querySelector('#camera').length > 1`)
+		if got := eval[string](p, `['name', 'camera', 'microphone'].map((id) => document.getElementById(id).value).join()`); got != want {
+			t.Errorf("got the name, camera and microphone %q, want %q", got, want)
+		}
+	}
+	choose("speaker", "")
+	checkNextLobby(",,")
+	choose("camera", "off")
+	checkNextLobby(",off,")
+}

@@ -5,7 +5,6 @@
 import { noticeForJoin, noticeForWaiting } from './notices.js';
 import { setStatus, writeNotice } from './status.js';
 import { TabValue } from '../shared/credentials.js';
-import { saveChoice } from './media.js';
 import { Room, identityFor } from '../client/room/index.js';
 import { Problem, asProblem } from '../client/problem.js';
 import { $, $button, $input, NAME, setText, show } from '../shared/ui.js';
@@ -64,7 +63,7 @@ export class Entry {
     }
     const { choice } = this.#lobby;
     this.#meeting.name = choice.name;
-    saveChoice(choice);
+    this.#lobby.saveName();
     this.#meeting.credentials.token = $input('token').value;
     showRefusal(null);
     $button('join').disabled = true;

@@ -19,6 +19,7 @@ export class Lobby {
   #metered = null;
   /** @type {(choice: Choice) => void} */
   #onSpeaker;
+  #nameInLink;
 
   /**
    * @param {import('./media.js').Media} media
@@ -29,16 +30,18 @@ export class Lobby {
     this.#media = media;
     this.#onSpeaker = onSpeaker;
     const saved = loadChoice();
-    $input('name').value = query.get('name') ?? saved.name;
+    this.#nameInLink = query.get('name')?.trim();
+    $input('name').value = this.#nameInLink ?? saved.name;
     preselect($select('camera'), query.get('video') === 'none' ? NONE : saved.camera, 'camera');
     preselect($select('microphone'), query.get('audio') === '0' ? NONE : saved.microphone, 'microphone');
     preselect($select('speaker'), saved.speaker, 'speaker');
     media.addEventListener('change', () => this.#onMedia());
     for (const id of ['camera', 'microphone']) $(id).addEventListener('change', () => this.#onDevice());
-    $('speaker').addEventListener('change', () => {
-      saveChoice(this.choice);
-      this.#onSpeaker(this.choice);
-    });
+    $('speaker').addEventListener('change', () => this.#onSpeaker(this.choice));
+    // Only what the user changes is saved, because the other fields may come from the link.
+    for (const id of /** @type {const} */ (['camera', 'microphone', 'speaker'])) {
+      $(id).addEventListener('change', () => saveChoice({ [id]: this.choice[id] }));
+    }
     $('retry-media').addEventListener('click', () => this.#media.open(this.choice));
     for (const which of /** @type {const} */ (['microphone', 'camera'])) {
       $(`lobby-${which}`).addEventListener('click', () => this.#media.switch(which, !this.#media[which]));
@@ -50,6 +53,12 @@ export class Lobby {
   /** @returns {Choice} */
   get choice() {
     return { name: $input('name').value.trim(), camera: $select('camera').value, microphone: $select('microphone').value, speaker: $select('speaker').value };
+  }
+
+  /** Saves the name for later calls, unless it came from the link. */
+  saveName() {
+    const { name } = this.choice;
+    if (name !== this.#nameInLink) saveChoice({ name });
   }
 
   async open() {
@@ -68,7 +77,6 @@ export class Lobby {
   }
 
   async #onDevice() {
-    saveChoice(this.choice);
     await this.#media.open(this.choice);
     await this.list();
   }

@@ -28,10 +28,10 @@ export function loadChoice() {
   return choice;
 }
 
-/** @param {Choice} choice */
-export function saveChoice(choice) {
+/** @param {Partial<Choice>} change */
+export function saveChoice(change) {
   try {
-    localStorage.setItem(STORAGE_KEY, JSON.stringify(choice));
+    localStorage.setItem(STORAGE_KEY, JSON.stringify({ ...loadChoice(), ...change }));
   } catch {
     // Without storage, the user chooses again next time.
   }
