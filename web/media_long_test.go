@@ -36,7 +36,7 @@ func TestPlayEndsItsSessionWithThePage(t *testing.T) {
 func TestPlayWaitsForThePublisher(t *testing.T) {
 	f := newFakeGateway(t)
 	viewer := openTab(t, newBrowser(t), f.url+"/play/garden", "409")
-	viewer.until(`document.querySelector('#notice-title').textContent === 'The stream has not started yet.'`)
+	viewer.until(`document.querySelector('#notice-title').textContent === 'This stream is offline.'`)
 	testwait.Eventually(t, "a second attempt", func() bool { return f.countRequests("POST /whep/garden") >= 2 })
 	startPublisher(t, f)
 	viewer.until(isPlaying)

@@ -46,7 +46,7 @@ export interface PlayerOptions {
   video: HTMLVideoElement;
   /** By default, the room's program. Only the program falls back to HLS. */
   publication?: string;
-  /** "auto", the default, tries WebRTC and falls back to HLS. */
+  /** "auto", the default, tries WebRTC, and plays HLS for as long as that fails. */
   mode?: 'auto' | 'webrtc' | 'hls';
   /** Asks for a node in this region. */
   region?: string;
@@ -100,6 +100,8 @@ export class Player extends Emitter<PlayerEvents> {
   /** Throws a TypeError for an invalid option. */
   constructor(options: PlayerOptions);
   readonly state: PlayerState;
+  /** Whether it is paused because the browser plays nothing by itself, not even muted. Call play() from a click. */
+  readonly autoplayBlocked: boolean;
   /** Why there is no picture. */
   readonly notice: Notice | null;
   /** Why there is no sound, although the publisher sends some. */
@@ -150,6 +152,7 @@ export interface PlayerElement extends HTMLElement {
   /** Null unless the element is in a document and names a room. Changes take effect in a microtask. */
   readonly player: Player | null;
   readonly video: HTMLVideoElement;
+  /** A function that replaces a function is only stored for the next use. */
   token: Token;
 }
 

@@ -90,6 +90,9 @@ export async function problemOf(response) {
  */
 
 /** @type {Notice} */
+export const OFFLINE = { title: 'This stream is offline.', detail: 'Playback starts automatically when it goes live.', next: '' };
+
+/** @type {Notice} */
 export const BAD_INVITE = { title: 'This invite is not valid.', detail: 'It has expired or was revoked, or the link is incomplete.', next: 'Ask for a new link.' };
 
 /**
@@ -107,7 +110,7 @@ export function noticeFor(problem, role) {
 function byName({ problem, detail }, role) {
   switch (problem) {
     case 'not-live':
-      return { title: 'The stream has not started yet.', detail: 'Playback starts automatically.', next: '' };
+      return OFFLINE;
     case 'hls-off':
       return { title: 'This room is not available as HLS.', detail: 'Its settings do not allow that.', next: 'Ask its administrator to turn on HLS, or remove “mode=hls” from the link.' };
     case 'hls-unavailable':
@@ -231,6 +234,11 @@ export function noticeForStatus(status) {
   if (typeof advice?.title !== 'string' || typeof advice?.next !== 'string' || advice.title === '') return null;
   return { title: advice.title, detail: '', next: advice.next };
 }
+
+/** Causes that lie in the format of the video. */
+export const FORMAT_CAUSES = ['b-frames', 'codec-refused', 'profile-differs'];
+/** Causes for which a connected session shows no video, although HLS may. */
+export const NO_VIDEO_CAUSES = [...FORMAT_CAUSES, 'media-blocked', 'path-mtu'];
 
 /** The title of a notice for video that waiting will not bring. */
 export const UNPLAYABLE = 'This stream cannot be played.';

@@ -28,6 +28,8 @@ export class TokenSource {
   #onRenewed;
   #inUse;
   #generation = 0;
+  #asked = 0; // numbers the requests to the source
+  #answered = 0; // the number of the request that gave the current token
   #timer = 0;
   #expiresAt = 0;
   #reuseUntil = 0;
@@ -42,21 +44,26 @@ export class TokenSource {
     this.set(source);
   }
 
-  /** @param {Token} source */
+  /** @param {Token} source @returns {boolean} false if it is the same string, or a function in place of a function */
   set(source) {
     if (typeof source !== 'string' && typeof source !== 'function') throw new TypeError('sluice: "token" must be a string or a function');
-    this.stop();
+    const differs = typeof source === 'string' ? source !== this.#source : typeof this.#source === 'string';
+    if (differs) this.stop();
     this.#source = source;
+    this.#reuseUntil = 0;
+    return differs;
   }
 
   /** @returns {Promise<string>} the token for a new session; the open ones get it too @throws {Problem} */
   async get() {
     if (Date.now() < this.#reuseUntil) return this.current;
     const generation = this.#generation;
+    const request = ++this.#asked;
     const token = await ask(this.#source);
     const replaces = this.#issued && token !== this.current;
     this.#issued = true;
-    if (generation !== this.#generation) return token;
+    if (generation !== this.#generation || request < this.#answered) return token;
+    this.#answered = request;
     const now = Date.now();
     if (token !== this.current) [this.current, this.#expiresAt] = [token, now + lifetimeOf(token)];
     this.#reuseUntil = now + Math.min(REUSE_MS, (this.#expiresAt - now) / 2);

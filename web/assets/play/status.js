@@ -3,7 +3,7 @@
  * @module
  */
 /** @import { Notice } from '../client/problem.js' */
-import { UNPLAYABLE } from '../client/problem.js';
+import { OFFLINE, UNPLAYABLE } from '../client/problem.js';
 import { $, setText, show } from '../shared/ui.js';
 
 /** @type {Record<string, string>} */
@@ -64,20 +64,23 @@ export class PlayerStatus {
   #draw() {
     const [phase, state] = [this.#phase, this.#player.state];
     const unplayable = this.#notice?.title === UNPLAYABLE;
-    const label = LABELS[unplayable && state !== 'audio-only' ? 'failed' : state];
     const offer = ['waiting', 'connected', 'stalled'].includes(phase) ? this.#offer : null;
     const notice = offer ?? this.#notice;
-    if (!['stopped', 'connecting', 'connected'].includes(phase)) show($('still'), false);
+    const offline = notice?.detail === OFFLINE.detail;
+    const label = offline ? 'Offline' : LABELS[unplayable && state !== 'audio-only' ? 'failed' : state];
+    const hasForm = offer !== null || ['retrying', 'refused'].includes(phase); // its buttons have the colours of the page
+    if (offline || !['stopped', 'connecting', 'connected'].includes(phase)) show($('still'), false);
     document.body.dataset.phase = phase;
-    document.body.dataset.picture = String(['playing', 'interrupted', 'stopped'].includes(phase) || !$('still').hidden || !$('poster').hidden);
-    $('pill').dataset.tone = TONES[phase] ?? 'quiet';
+    document.body.dataset.state = state;
+    document.body.dataset.picture = String((phase !== 'connecting' && !hasForm) || !$('still').hidden || !$('poster').hidden);
+    $('pill').dataset.tone = offline ? 'quiet' : TONES[phase] ?? 'quiet';
     setText($('state'), label);
     show($('hint'), phase === 'interrupted');
     show($('notice'), notice !== null);
     show($('choices'), offer !== null);
     show($('again'), phase === 'retrying' || (phase === 'refused' && !notice?.askToken));
     show($('token-form'), phase === 'refused' && Boolean(notice?.askToken));
-    show($('pulse'), phase !== 'refused' && !offer && !unplayable);
+    show($('pulse'), phase !== 'refused' && !offer && !unplayable && !offline);
     if (notice) {
       setText($('notice-title'), notice.title ?? '');
       setText($('notice-detail'), notice.detail ?? '');

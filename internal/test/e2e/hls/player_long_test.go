@@ -109,7 +109,7 @@ func TestE2EPlayerHLSLifecycle(t *testing.T) {
 	p.WaitText("#notice", "An invite, a token or a password is needed")
 	p.Fill("#token", "watch-key")
 	p.Click("#token-form button")
-	p.WaitText("#notice", "The stream has not started yet.")
+	p.WaitText("#notice", "This stream is offline.")
 	publisher := s.Publish("main", gatewaytest.FFmpegOptions{})
 	p.Until(harness.PlaysHLS)
 
@@ -129,7 +129,7 @@ func TestE2EPlayerHLSLifecycle(t *testing.T) {
 	if err := publisher.Stop(); err != nil {
 		t.Logf("ffmpeg: %v", err) // it reports the signal
 	}
-	p.WaitText("#notice", "The stream has not started yet.")
+	p.WaitText("#notice", "This stream is offline.")
 	publisher = s.Publish("main", gatewaytest.FFmpegOptions{})
 	p.Until(harness.PlaysHLS)
 

@@ -44,7 +44,7 @@ func TestE2EPlayerPublications(t *testing.T) {
 	p.Click("#share-close")
 
 	other := s.Open(s.URL + "/play/studio")
-	other.WaitText("#notice", "has not started yet")
+	other.WaitText("#notice", "is offline")
 	other.Until(`window.sluice.session.attempts > 1 && ` + harness.NoAPIRequest)
 	other.Until(`!/wide|close\b/.test(document.body.textContent) && q('#open-chat').hidden`)
 	other.SaveScreenshot("play-waiting-anonymous")

@@ -3,6 +3,8 @@
  * @module
  */
 /** @import * as Public from '../../../types/sluice.js' */
+import { serverURL } from '../options.js';
+import { ask } from '../tokensource.js';
 import { Player } from './index.js';
 
 /** A change of one of these attributes needs a new Player. */
@@ -13,7 +15,7 @@ const STYLE = `
 video, img { position: absolute; inset: 0; width: 100%; height: 100%; object-fit: contain; }
 img { background: #000; pointer-events: none; }
 div { position: absolute; inset: 0; display: grid; place-content: center; justify-items: center; gap: 12px; padding: 16px; pointer-events: none; }
-p { margin: 0; max-width: 30em; padding: 10px 16px; border-radius: 10px; background: rgb(0 0 0 / 75%); text-align: center; white-space: pre-line; }
+p { margin: 0; max-width: 30em; padding: 10px 16px; border-radius: 10px; background: rgb(0 0 0 / 75%); text-align: center; white-space: pre-line; overflow-wrap: anywhere; }
 p::first-line { font-weight: 600; }
 [part=warning] { position: absolute; inset: 12px 12px auto; width: fit-content; margin: auto; font-size: 13px; }
 p:empty { position: absolute; padding: 0; }
@@ -33,6 +35,15 @@ function writeNotice(part, notice) {
   if (text !== part.textContent) part.textContent = text;
 }
 
+/** Returns a text that is the same for equivalent attributes. @param {Record<string, string | undefined>} options */
+function sourceOf(options) {
+  try {
+    return JSON.stringify({ ...options, server: serverURL(options.server), mode: options.mode ?? 'auto' });
+  } catch {
+    return JSON.stringify(options); // the Player will say what is invalid
+  }
+}
+
 // Frameworks also import the client on the server, which has no DOM.
 const Base = globalThis.HTMLElement ?? Object;
 
@@ -50,6 +61,8 @@ export class PlayerElement extends Base {
   /** @type {Public.Token} */
   #token = '';
   #playerToken = this.#token;
+  /** The player gets this in place of any token function, because frameworks pass a new one at each render. */
+  #askLatest = () => ask(this.#token);
   #invalid = ''; // why the attributes allow no Player
   #audioBlocked = false;
 
@@ -98,8 +111,9 @@ export class PlayerElement extends Base {
     this.#update();
   }
 
-  /** @param {string} name @param {string | null} _old @param {string | null} value */
-  attributeChangedCallback(name, _old, value) {
+  /** @param {string} name @param {string | null} old @param {string | null} value */
+  attributeChangedCallback(name, old, value) {
+    if (value === old || (name === 'muted' && value !== null && old !== null)) return;
     if (name === 'muted') this.#video.muted = value !== null;
     else if (name === 'token') this.token = value ?? '';
     else this.#update();
@@ -108,20 +122,21 @@ export class PlayerElement extends Base {
   async #update() {
     await null; // so that several changes open one session, and a move within the document none
     const options = Object.fromEntries(SOURCE.map((name) => [name, this.getAttribute(name) || undefined]));
-    const source = this.isConnected && options.room ? JSON.stringify(options) : '';
+    const source = this.isConnected && options.room ? sourceOf(options) : '';
+    const token = typeof this.#token === 'function' ? this.#askLatest : this.#token;
     if (source !== this.#source) {
       this.#player?.close();
       [this.#source, this.#player, this.#invalid] = [source, null, ''];
-      if (source) this.#open(options);
-    } else if (this.#token !== this.#playerToken) this.#player?.setToken(this.#token);
-    this.#playerToken = this.#token;
+      if (source) this.#open({ ...options, token });
+    } else if (token !== this.#playerToken) this.#player?.setToken(token);
+    this.#playerToken = token;
     this.#draw();
   }
 
   /** @param {object} options */
   #open(options) {
     try {
-      this.#player = new Player({ room: '', ...options, token: this.#token, video: this.#video, autoplay: !this.hasAttribute('noautoplay') });
+      this.#player = new Player({ room: '', ...options, video: this.#video, autoplay: !this.hasAttribute('noautoplay') });
     } catch (error) {
       this.#invalid = /** @type {Error} */ (error).message;
       return;
@@ -136,13 +151,14 @@ export class PlayerElement extends Base {
   }
 
   #draw() {
-    const { state = 'closed', notice, warning, info } = this.#player ?? {};
+    const { state = 'closed', notice, warning, info, autoplayBlocked } = this.#player ?? {};
     const controls = !this.hasAttribute('nocontrols');
     const hasPicture = ['playing', 'stalled', 'reconnecting'].includes(state);
     const poster = this.getAttribute('poster') ?? info?.poster;
     if (poster && poster !== this.#poster.getAttribute('src')) this.#poster.src = poster;
     this.#poster.hidden = !poster || !this.#poster.naturalWidth || hasPicture || state === 'audio-only'; // it would cover the controls
     this.#video.controls = controls && (hasPicture || state === 'audio-only');
+    this.#video.style.opacity = state === 'waiting' ? '0' : ''; // it keeps the last frame of a stream that has ended
     this.#video.ariaLabel = info?.title || 'Live stream';
     writeNotice(this.#notice, this.#invalid ? { title: this.#invalid } : notice);
     writeNotice(this.#warning, warning);
@@ -150,6 +166,6 @@ export class PlayerElement extends Base {
     /** @type {Record<string, string>} */
     const actions = { paused: 'Play', failed: 'Try again' };
     this.#button.textContent = actions[state] ?? (this.#audioBlocked && this.#video.controls && !warning ? 'Tap for sound' : '');
-    this.#button.hidden = !controls || !this.#button.textContent;
+    this.#button.hidden = !(controls || autoplayBlocked) || !this.#button.textContent;
   }
 }

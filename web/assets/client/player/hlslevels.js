@@ -44,7 +44,7 @@ export class LevelChoice extends EventTarget {
   /** @param {string} rid '' leaves the choice to the player */
   choose(rid) {
     const hls = this.#hls;
-    if (!hls) return;
+    if (!hls || (rid === this.chosen && hls.autoLevelEnabled === (rid === ''))) return;
     const index = hls.levels.findIndex((level) => nameOf(level) === rid);
     this.chosen = index < 0 ? '' : rid;
     hls.loadLevel = index; // the buffer is too short to be worth flushing

@@ -5,7 +5,7 @@
 /** @import * as Public from '../../../types/sluice.js' */
 import { SOURCE, menuName } from '../layers.js';
 import { checkName, serverURL } from '../options.js';
-import { noticeForLostAudio } from '../problem.js';
+import { OFFLINE, noticeForLostAudio } from '../problem.js';
 import { TokenSource } from '../tokensource.js';
 import { InfoReader } from './info.js';
 import { LATENCIES } from './latency.js';
@@ -29,6 +29,9 @@ export class Player extends EventTarget {
   #info = { title: '', poster: '', audience: 0 };
   #audioFault = '';
   #wasSilent = false;
+  #autoplayBlocked = false;
+  #resumeWhenVisible = false;
+  #hasUntriedToken = false; // a token function was set during the current attempt
 
   /** @param {Public.PlayerOptions} options */
   constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', latency, fit = true, autoplay = true }) {
@@ -44,7 +47,9 @@ export class Player extends EventTarget {
     this.#mode = mode;
     this.#paused = !autoplay;
     this.#tokens = new TokenSource(token, (renewed) => this.#playback.refresh(renewed), () => !this.#paused);
-    this.#playback = new Playback({ base, room, publication, mode, region, latency: latency ?? '', token: () => this.#tokens.get(), video, fit });
+    this.#playback = new Playback({
+      base, room, publication, mode, region, latency: latency ?? '', token: () => this.#tokens.get(), video, fit, audience: () => this.#info.audience,
+    });
     this.#reader = new InfoReader(base, room);
     this.#followPlayback();
     this.#monitor = new Monitor(this.#playback, () => this.#onPhase(), this.#closed.signal);
@@ -56,11 +61,22 @@ export class Player extends EventTarget {
   get state() {
     if (this.#closed.signal.aborted) return 'closed';
     if (this.#paused) return 'paused';
+    if (this.#monitor.offline) return 'waiting';
     return this.#monitor.soundOnly ? 'audio-only' : STATES[this.#monitor.phase] ?? 'connecting';
   }
 
   get notice() {
-    return this.#monitor.notice;
+    return this.#offlineNotice ?? this.#monitor.notice;
+  }
+
+  /** The notice that names the room, if its program is offline. */
+  get #offlineNotice() {
+    const { title } = this.#info;
+    return this.#monitor.offline && title && !this.#playback.publication ? { ...OFFLINE, title: `${title} is offline.` } : null;
+  }
+
+  get autoplayBlocked() {
+    return this.#autoplayBlocked;
   }
 
   get warning() {
@@ -105,16 +121,17 @@ export class Player extends EventTarget {
 
   play() {
     if (this.#closed.signal.aborted) return;
-    this.#paused = false;
+    this.#unpause();
     this.#playback.start();
     if (this.#isConnected() && this.#video.paused) this.#playElement();
   }
 
   pause() {
+    this.#resumeWhenVisible = false;
     if (this.#paused) return;
     this.#paused = true;
     this.#playback.stop(); // first, because a canceled takeover plays the element
-    this.#video.pause();
+    if (!this.#video.paused) this.#video.pause(); // after an interruption, WebKit resumes only if the page has not paused too
   }
 
   /** @param {string} id */
@@ -127,15 +144,20 @@ export class Player extends EventTarget {
   selectPublication(publication) {
     checkPublication(publication, this.#mode);
     if (this.#closed.signal.aborted) return;
-    this.#paused = false;
-    if (this.#mode === 'hls') this.play();
-    else this.#playback.playWebRTC(publication);
+    if (publication !== this.#playback.publication || (this.#playback.hls && this.#mode !== 'hls')) {
+      this.#unpause();
+      this.#playback.playWebRTC(publication);
+    } else if (this.#paused || this.state === 'failed') this.play();
   }
 
   /** @param {Public.Token} token */
   setToken(token) {
-    this.#tokens.set(token);
+    const differs = this.#tokens.set(token);
     if (this.#paused) return;
+    if (!differs && !this.#isConnected() && this.state !== 'failed') {
+      this.#hasUntriedToken = typeof token === 'function';
+      return;
+    }
     if (this.#playback.state === 'connecting') this.#playback.stop(); // the old token may be about to fail
     if (this.#isConnected()) this.#tokens.renew();
     else this.play();
@@ -163,7 +185,17 @@ export class Player extends EventTarget {
     this.#tokens.get().then((token) => this.#readInfo(token), () => {}); // play() will report the failure
   }
 
+  #unpause() {
+    // The media will arrive too late for the viewer's gesture, but WebKit remembers one for the element.
+    if (this.#paused) this.#video.play().catch(() => {});
+    this.#paused = this.#autoplayBlocked = this.#resumeWhenVisible = false;
+  }
+
   #onPhase() {
+    if (this.#hasUntriedToken && this.state === 'failed') {
+      this.play();
+      return;
+    }
     if (['stalled', 'stopped', 'refused'].includes(this.#monitor.phase)) this.#setAudioFault(''); // the next stream may differ
     this.#fire('statechange');
   }
@@ -188,6 +220,8 @@ export class Player extends EventTarget {
     playback.addEventListener('state', () => {
       const { state } = playback;
       if (state === 'stopped' || state === 'refused') this.#tokens.stop();
+      if (state === 'connected' && this.#hasUntriedToken) this.#tokens.renew();
+      if (state === 'connected' || state === 'connecting') this.#hasUntriedToken = false;
       if (!this.#isConnected()) this.#setInfo({ audience: 0 });
       if (state === 'connected') this.#reader.expire();
       if (state === 'connected' || state === 'waiting') this.#readInfo(); // the gateway has accepted the token
@@ -200,26 +234,34 @@ export class Player extends EventTarget {
     video.addEventListener('pause', () => {
       // The element also pauses when a session ends, and while a takeover waits for the new session.
       const live = video.srcObject ? /** @type {MediaStream} */ (video.srcObject).active : playback.hls && video.readyState > 0 && !video.ended;
-      if (video.paused && video.isConnected && live && playback.state === 'connected' && !playback.webrtc?.moving) this.pause();
+      if (video.paused && video.isConnected && live && playback.state === 'connected' && !playback.webrtc?.moving) {
+        this.pause();
+        this.#resumeWhenVisible = document.hidden && document.pictureInPictureElement !== video; // iOS pauses in the background
+      }
     }, listening);
+    document.addEventListener('visibilitychange', () => { if (!document.hidden && this.#resumeWhenVisible) this.play(); }, listening);
     video.addEventListener('timeupdate', () => this.#onProgress(), listening);
     // End the session with the page, and restart it if the page returns from the back/forward cache.
     window.addEventListener('pagehide', () => playback.stop(), listening);
     window.addEventListener('pageshow', (event) => { if (event.persisted && !this.#paused) this.play(); }, listening);
   }
 
-  /** Plays the element, muted if the browser requires a user gesture for audio. */
+  /** Plays the element, muted if the browser requires a user gesture for audio. Pauses if even that needs one. */
   async #playElement() {
     const video = this.#video;
-    if (this.#paused) return;
-    try {
-      await video.play();
-    } catch (error) {
-      if (/** @type {DOMException} */ (error).name !== 'NotAllowedError' || video.muted || this.#paused) return;
+    const { muted } = video;
+    if (this.#paused || !await needsGesture(video) || this.#paused) return;
+    if (!muted) {
+      if (video.muted) return; // a concurrent call is trying that
       video.muted = true;
       this.#fire('audioblocked');
-      await video.play().catch(() => {}); // only a gesture can start it
+      if (!await needsGesture(video)) return;
+      video.muted = false; // the gesture will allow sound too
     }
+    if (this.#paused) return;
+    this.#autoplayBlocked = true;
+    this.pause();
+    this.#readInfo();
   }
 
   async #readInfo(token = this.#tokens.current) {
@@ -243,14 +285,21 @@ export class Player extends EventTarget {
   #setInfo(change) {
     const info = { ...this.#info, ...change };
     if (JSON.stringify(info) === JSON.stringify(this.#info)) return;
+    const before = this.notice?.title;
     this.#info = info;
     this.#fire('infochange');
+    if (this.notice?.title !== before) this.#fire('statechange');
   }
 
   /** @param {keyof Public.PlayerEvents} type */
   #fire(type) {
     if (!this.#closed.signal.aborted) this.dispatchEvent(new Event(type));
   }
+}
+
+/** Plays an element, and reports whether the browser has refused that without a user gesture. @param {HTMLVideoElement} video */
+function needsGesture(video) {
+  return video.play().then(() => false, (error) => error.name === 'NotAllowedError');
 }
 
 /** @param {string} publication @param {string} mode */

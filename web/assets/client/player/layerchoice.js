@@ -116,6 +116,8 @@ export class LayerChoice extends EventTarget {
 
   /** @param {string} rid '' leaves the choice to the gateway */
   choose(rid) {
+    const inEffect = this.current?.auto === false ? this.current.rid || SOURCE : '';
+    if (rid === this.chosen && rid === inEffect) return;
     this.chosen = rid;
     this.#release = rid === '';
     this.#scheduleRequest(0);

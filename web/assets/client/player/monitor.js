@@ -5,6 +5,7 @@
 /** @import { Notice, Problem } from '../problem.js' */
 import { withRetry } from '../format.js';
 import { PAUSED } from '../layers.js';
+import { OFFLINE } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
 import { SOUND_ONLY, noticeForMissingVideo } from '../stats.js';
 
@@ -36,6 +37,7 @@ export class Monitor {
   #pollsWithoutVideo = 0;
   #pollsWithoutAudio = 0;
   #diagnosing = false;
+  #reported = ''; // what onChange last reported, as JSON
   phase = 'idle';
   soundOnly = false;
   /** @type {Notice | null} */
@@ -56,6 +58,11 @@ export class Monitor {
     signal.addEventListener('abort', () => clearInterval(timer));
   }
 
+  /** Whether nothing is live. The session may be connected nonetheless. */
+  get offline() {
+    return this.notice?.title === OFFLINE.title;
+  }
+
   /** Whether WebRTC delivers video, but no audio. */
   get silent() {
     return this.#pollsWithoutAudio >= STALL_POLLS;
@@ -63,7 +70,9 @@ export class Monitor {
 
   /** @param {string} phase @param {Notice | null} [notice] @param {{soundOnly?: boolean, problem?: Problem | null}} [more] */
   #set(phase, notice = null, { soundOnly = false, problem = null } = {}) {
-    if (problem === this.problem && JSON.stringify([phase, notice, soundOnly]) === JSON.stringify([this.phase, this.notice, this.soundOnly])) return;
+    const report = JSON.stringify([phase, notice, soundOnly, this.#player.hls !== null]);
+    if (problem === this.problem && report === this.#reported) return;
+    this.#reported = report;
     Object.assign(this, { phase, notice, soundOnly, problem });
     this.#player.facts.state = phase;
     this.#onChange();
@@ -141,7 +150,8 @@ export class Monitor {
   async #explainStall() {
     if (this.#diagnosing) return;
     this.#diagnosing = true;
-    const notice = await this.#player.diagnose();
+    const diagnosis = await this.#player.diagnose();
+    const notice = diagnosis ?? (this.offline && this.#pollsWithoutMedia === 0 ? SOUND_ONLY : null); // the next stream may lack video
     this.#diagnosing = false;
     if (notice && this.#pollsWithoutVideo > 0 && this.#hasPlayed()) this.#set('stalled', notice, { soundOnly: this.#pollsWithoutMedia === 0 });
   }

@@ -1,12 +1,13 @@
 /**
- * Plays a room by WebRTC, and falls back to HLS when that fails.
+ * Plays a room by WebRTC, and falls back to HLS for as long as that fails.
  * @module
  */
 /** @import { Change } from '../connection.js' */
 import { note } from '../connection.js';
 import { engineFor, fetchIndex, indexURL } from './hlsindex.js';
 import { HLSPlayer } from './hlsplayer.js';
-import { UNPLAYABLE, asProblem } from '../problem.js';
+import { FORMAT_CAUSES, NO_VIDEO_CAUSES, OFFLINE, UNPLAYABLE, asProblem } from '../problem.js';
+import { Recovery } from './recovery.js';
 import { rejectedKinds } from '../sdp.js';
 import { received } from '../stats.js';
 import { endpoint } from '../options.js';
@@ -14,13 +15,10 @@ import { Player } from './whep.js';
 
 const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN
 const RECHECK_MS = 30000; // how long to remember that HLS is no alternative
+const RETRY_WEBRTC_MS = 30000; // the shortest wait on HLS, unless the gateway may be about to repair the video
 const MIN_RATE_MS = 500; // the shortest time over which rates are measured, however often callers ask
 /** These 503 responses end by themselves within seconds, and would affect HLS too. */
 const BRIEF_OUTAGES = ['starting', 'stopping', 'node-unreachable', 'registry-unavailable', 'auth-unavailable'];
-/** Causes that lie in the format of the video. */
-const FORMAT_CAUSES = ['b-frames', 'codec-refused', 'profile-differs'];
-/** Causes for which a connected session shows no video, although HLS may. */
-const NO_VIDEO_CAUSES = [...FORMAT_CAUSES, 'media-blocked', 'path-mtu'];
 
 /**
  * Returns why a change of the WebRTC player's state calls for HLS, or '' if it does not.
@@ -45,6 +43,7 @@ export class Playback extends EventTarget {
   #whepURL;
   #webrtc;
   #hls;
+  #recovery;
   /** @type {Player | HLSPlayer} */
   #active;
   #mode;
@@ -73,8 +72,9 @@ export class Playback extends EventTarget {
    * @param {() => string | Promise<string>} options.token
    * @param {HTMLVideoElement} options.video
    * @param {boolean} options.fit
+   * @param {() => number} options.audience
    */
-  constructor({ base, room, publication, mode, region, latency, token, video, fit }) {
+  constructor({ base, room, publication, mode, region, latency, token, video, fit, audience }) {
     super();
     this.#video = video;
     this.#token = token;
@@ -83,15 +83,28 @@ export class Playback extends EventTarget {
     this.#indexURL = indexURL(base, room);
     const query = String(new URLSearchParams({ ...(region && { region }), ...(latency && { latency }) }));
     this.#whepURL = () => endpoint(base, 'whep', room, this.#publication) + (query && `?${query}`);
-    this.#webrtc = new Player({ url: this.#whepURL(), token, video, fit });
+    const createPlayer = (/** @type {HTMLVideoElement} */ element) => new Player({ url: this.#whepURL(), token, video: element, fit });
+    this.#webrtc = createPlayer(video);
     this.facts = this.#webrtc.facts;
     this.#hls = new HLSPlayer({ base, room, token, video, fit, facts: this.facts });
     this.#active = mode === 'hls' ? this.#hls : this.#webrtc;
-    for (const player of [this.#webrtc, this.#hls]) {
-      for (const type of ['media', 'frame', 'viewers']) player.addEventListener(type, (event) => this.#fire(type, /** @type {CustomEvent} */ (event).detail));
-      player.layers.addEventListener('change', () => this.#fire('layers'));
-      player.addEventListener('state', (event) => { if (player === this.#active) this.#onState(/** @type {CustomEvent} */ (event).detail); });
-    }
+    this.#follow(this.#webrtc);
+    this.#follow(this.#hls);
+    this.#recovery = new Recovery({
+      video,
+      hls: this.#hls,
+      audience,
+      createPlayer,
+      onReady: (player) => this.#returnTo(player),
+      onFailed: (player) => note(this.facts, 'staying on hls', player.cause),
+    });
+  }
+
+  /** @param {Player | HLSPlayer} player */
+  #follow(player) {
+    for (const type of ['media', 'frame', 'viewers']) player.addEventListener(type, (event) => this.#fire(type, /** @type {CustomEvent} */ (event).detail));
+    player.layers.addEventListener('change', () => this.#fire('layers'));
+    player.addEventListener('state', (event) => { if (player === this.#active) this.#onState(/** @type {CustomEvent} */ (event).detail); });
   }
 
   /** The HLS player while it is in use, or else null. */
@@ -157,6 +170,7 @@ export class Playback extends EventTarget {
 
   /** @param {string} token a renewed one */
   refresh(token) {
+    this.#recovery.trial?.refresh(token);
     return this.#active.refresh(token);
   }
 
@@ -171,6 +185,7 @@ export class Playback extends EventTarget {
   /** @returns {Promise<import('../problem.js').Notice | null>} the gateway's explanation of missing video */
   async diagnose() {
     const notice = await this.webrtc?.diagnose() ?? null;
+    if (this.webrtc?.cause === 'not-live') return OFFLINE;
     if (this.webrtc?.state === 'connected' && NO_VIDEO_CAUSES.includes(this.webrtc.cause)) this.#fallBack(this.webrtc.cause.replaceAll('-', ' '));
     return notice && FORMAT_CAUSES.includes(this.#webrtc.cause) ? { ...notice, title: UNPLAYABLE, detail: notice.title } : notice;
   }
@@ -182,6 +197,8 @@ export class Playback extends EventTarget {
     this.#problem = problem;
     clearTimeout(this.#connectTimer);
     if (['connected', 'waiting', 'stopped'].includes(state)) this.#cancelCheck();
+    if (state === 'stopped' || state === 'refused') this.#recovery.stop();
+    else if (this.reason && this.reason !== 'no WebRTC') this.#recovery.start(FORMAT_CAUSES.includes(this.#webrtc.cause) ? 0 : RETRY_WEBRTC_MS);
     const hlsGone = problem?.problem === 'hls-off' || (problem?.problem === 'hls-unavailable' && this.reason !== 'no WebRTC');
     if (this.hls && this.#mode !== 'hls' && hlsGone) {
       this.playWebRTC(this.#publication);
@@ -262,6 +279,24 @@ export class Playback extends EventTarget {
     this.#active = player;
     this.reason = reason;
     note(this.facts, 'mode', this.hls ? `hls: ${reason}` : 'webrtc');
+    this.#fire('layers');
+  }
+
+  /** Replaces HLS without a change of state. @param {Player} player one that plays already */
+  #returnTo(player) {
+    const { t0, answerMs, connectedMs } = player.facts;
+    // A browser need not present frames in an element outside the document.
+    const firstFrameMs = this.#hls.soundOnly ? null : player.facts.firstFrameMs ?? connectedMs;
+    Object.assign(player.facts, { firstFrameMs, history: this.facts.history }); // its current session keeps using these
+    player.facts = Object.assign(this.facts, { attempts: this.facts.attempts + 1, t0, answerMs, connectedMs, firstFrameMs });
+    this.#webrtc.detach();
+    this.#active = this.#webrtc = player;
+    this.reason = '';
+    this.#hls.stop();
+    this.#follow(player);
+    player.attach(this.#video);
+    note(this.facts, 'mode', 'webrtc');
+    this.#onState({ state: 'connected' });
     this.#fire('layers');
   }
 

@@ -61,7 +61,7 @@ export function placeOver(video, cover) {
  */
 export function takeOver(video, stream, { rtpOffset, oldGone, paused, signal, onFrame, onSwap, onEnd }) {
   const cover = /** @type {HTMLVideoElement} */ (video.cloneNode(false));
-  for (const name of ['id', 'aria-label', 'autoplay', 'controls', 'poster']) cover.removeAttribute(name);
+  for (const name of ['id', 'aria-label', 'autoplay', 'controls', 'poster', 'src']) cover.removeAttribute(name);
   cover.setAttribute('aria-hidden', 'true');
   cover.classList.add('cover');
   cover.style.setProperty('opacity', '0', 'important');

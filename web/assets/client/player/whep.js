@@ -287,7 +287,9 @@ export class Player extends Connection {
   #requestFrame() {
     if (this.#callbackPending || !('requestVideoFrameCallback' in HTMLVideoElement.prototype)) return;
     this.#callbackPending = true;
-    this.#video.requestVideoFrameCallback((_, frame) => {
+    const video = this.#video;
+    video.requestVideoFrameCallback((_, frame) => {
+      if (video !== this.#video) return;
       const { presentedFrames } = frame;
       this.#callbackPending = false;
       if (!this.#covered) this.#record(frame);

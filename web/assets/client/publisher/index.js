@@ -79,7 +79,8 @@ export class Publisher extends EventTarget {
 
   /** @param {Public.Token} token */
   setToken(token) {
-    this.#tokens.set(token);
+    const differs = this.#tokens.set(token);
+    if (!differs && typeof token === 'string' && this.state !== 'failed') return;
     this.#hasUntriedToken = true;
     if (this.state === 'failed') this.#connection.start();
     else this.#tokens.renew();

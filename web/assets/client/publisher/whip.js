@@ -23,6 +23,8 @@ const POLL_MS = 100;
 export class Publisher extends Connection {
   /** @type {MediaStream} */
   #stream;
+  /** @type {MediaStreamTrack[]} as they were last passed; the caller may have changed its stream since */
+  #tracks;
   /** @type {SendOptions} */
   #sending;
   /** @type {{rid: string | null} | null} the highest layer that any viewer needs; null until the gateway reports it */
@@ -44,6 +46,7 @@ export class Publisher extends Connection {
     const munge = (sdp) => (sending.stereo ? withStereo(sdp) : sdp);
     super({ url, token, iceServers, role: 'publisher', offered: munge, answered: munge, prepare: (pc) => this.#prepare(pc) });
     this.#stream = stream;
+    this.#tracks = stream.getTracks();
     this.#sending = sending;
   }
 
@@ -138,7 +141,10 @@ export class Publisher extends Connection {
    * @param {MediaStream} stream a kind that it lacks is no longer sent
    */
   async replaceTracks(stream) {
-    this.#stream = new MediaStream(stream.getTracks());
+    const tracks = stream.getTracks();
+    if (tracks.length === this.#tracks.length && tracks.every((track) => this.#tracks.includes(track))) return;
+    this.#tracks = tracks;
+    this.#stream = new MediaStream(tracks);
     if (this.pc?.signalingState === 'closed') return; // the next attempt uses them
     for (const kind of ['audio', 'video']) {
       const track = stream.getTracks().find((t) => t.kind === kind) ?? null;
@@ -154,6 +160,7 @@ export class Publisher extends Connection {
 
   /** @param {number} maxBitrate bit/s, from now on */
   async setBitrate(maxBitrate) {
+    if (maxBitrate === this.#sending.maxBitrate) return;
     this.#sending.maxBitrate = maxBitrate;
     const sender = this.#sender('video');
     if (!sender || this.pc?.signalingState === 'closed') return;

@@ -35,6 +35,7 @@ export class Phone extends EventTarget {
   #identity = '';
   /** @type {readonly string[]} */
   #watched = [];
+  #requested = ''; // the last argument of watch, sorted, as JSON
   /** @type {Public.PhoneState} */
   #state = 'connecting';
   /** @type {Problem | null} */
@@ -68,7 +69,15 @@ export class Phone extends EventTarget {
   /** @param {readonly string[]} identities */
   watch(identities) {
     checkIdentities('watch', identities);
-    this.#watched = [...identities];
+    const requested = JSON.stringify([...new Set(identities)].sort());
+    if (requested === this.#requested) return;
+    this.#requested = requested;
+    this.#follow([...identities]);
+  }
+
+  /** @param {string[]} identities */
+  #follow(identities) {
+    this.#watched = identities;
     this.#connect();
   }
 
@@ -116,7 +125,7 @@ export class Phone extends EventTarget {
     });
     on('refused', ({ detail }) => {
       // Being reachable matters more than seeing the contacts' presence.
-      if (query && detail.status === 403) return this.watch([]);
+      if (query && detail.status === 403) return this.#follow([]);
       if (detail.status === 401 && !fresh && typeof this.#source === 'function') return this.#connect();
       this.#error = detail;
       return this.close();

@@ -29,6 +29,13 @@ function checkSource(source) {
   if (source !== 'camera' && source !== 'screen') throw new TypeError(`sluice: "source" must be "camera" or "screen", not "${source}"`);
 }
 
+/** Compares JSON values, whatever the order of their keys. @param {unknown} a @param {unknown} b */
+function isSameJSON(a, b) {
+  /** @param {string} _key @param {unknown} value */
+  const sorted = (_key, value) => (value?.constructor === Object ? Object.fromEntries(Object.entries(value).sort(([x], [y]) => (x < y ? -1 : 1))) : value);
+  return JSON.stringify(a, sorted) === JSON.stringify(b, sorted);
+}
+
 export class Room extends EventTarget {
   #options;
   #membership;
@@ -96,6 +103,7 @@ export class Room extends EventTarget {
   }
 
   async join() {
+    this.#closed.signal.throwIfAborted();
     if (this.#state !== 'idle') throw new DOMException('sluice: a Room joins once; create another', 'InvalidStateError');
     const [membership, { signal }, { key, room }] = [this.#membership, this.#closed, this.#options];
     window.addEventListener('pagehide', () => this.close(), { signal });
@@ -180,7 +188,8 @@ export class Room extends EventTarget {
   setEnabled({ audio, video }) {
     this.#enabled = { audio: audio ?? this.#enabled.audio, video: video ?? this.#enabled.video };
     this.#call?.setEnabled({ audio, video });
-    this.#onChange();
+    if (this.#call && isSameJSON(this.#model, modelOf(this.#call, this.#monitor))) this.#videos.update(); // the preview may have a new track
+    else this.#onChange();
   }
 
   /** @param {Record<string, unknown>} patch */
@@ -189,7 +198,10 @@ export class Room extends EventTarget {
     if (reserved) throw new TypeError(`sluice: the attribute "${reserved}" is reserved`);
     const all = Object.fromEntries(Object.entries({ ...this.#attributes, ...patch }).filter(([, value]) => value !== null));
     if (new Blob([JSON.stringify(all)]).size > MAX_ATTRIBUTES) throw new RangeError(`sluice: the attributes exceed ${MAX_ATTRIBUTES} bytes`);
-    this.#joined().setState(patch);
+    // Both must agree: a change may be under way, and a moderator can lower a hand.
+    const known = [this.#attributes, this.participants[0]?.attributes ?? {}];
+    const changes = Object.entries(patch).filter(([name, value]) => known.some((attributes) => !isSameJSON(attributes[name] ?? null, value)));
+    this.#joined().setState(Object.fromEntries(changes));
     this.#attributes = all;
   }
 
