@@ -18,9 +18,10 @@ func buildClient(r release) (file, error) {
 	const modules = "web/assets/client"
 	sources := map[string]string{
 		"LICENSE":              "LICENSE",
-		"README.md":            "docs/browser-client.md",
+		"README.md":            "web/npm/README.md",
 		"package.json":         "web/npm/package.json",
 		"player/hlslibrary.js": "web/npm/hlslibrary.js",
+		"react.d.ts":           "web/types/react.d.ts",
 		"sluice.d.ts":          "web/types/sluice.d.ts",
 	}
 	err := fs.WalkDir(os.DirFS(modules), ".", func(name string, entry fs.DirEntry, err error) error {

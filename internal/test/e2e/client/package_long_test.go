@@ -19,16 +19,20 @@ import (
 
 const maxPlayerSize = 30_000 // bytes: bundled and gzipped, without hls.js
 
-// The npm package works in a fresh Vite project, with and without hls.js.
-func TestE2EPackage(t *testing.T) {
+// installPackage makes a project of the files in some directories, and installs the npm package in it.
+// run runs a shell script there, and returns its output.
+func installPackage(t *testing.T, dirs ...string) (project string, run func(script string) string) {
+	t.Helper()
 	testenv.Tool(t, "npm")
-	project := t.TempDir()
-	if err := os.CopyFS(project, os.DirFS("testdata/vite")); err != nil {
-		t.Fatal(err)
+	project = t.TempDir()
+	for _, dir := range dirs {
+		if err := os.CopyFS(project, os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	// The builder gets links to the repository, so that it leaves dist/ alone.
 	env := append(os.Environ(), "root="+gatewaytest.Root(t), "links="+t.TempDir(), "npm_config_audit=false", "npm_config_ignore_scripts=true")
-	run := func(script string) string {
+	run = func(script string) string {
 		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
 		cmd.Dir, cmd.Env = project, env
 		out, err := cmd.CombinedOutput()
@@ -37,10 +41,19 @@ func TestE2EPackage(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run(`ln -s "$root/web" "$root/docs" "$root/LICENSE" "$links"
+	run(`ln -s "$root/web" "$root/LICENSE" "$links"
 		CGO_ENABLED=0 PLATFORMS=browser VERSION=1.2.3 go run -C "$root/scripts/distbuild" . "$links"
-		npm install "$links/dist/sluice_1.2.3_client.tgz"
-		test ! -e node_modules/hls.js
+		npm install "$links/dist/sluice_1.2.3_client.tgz"`)
+	return project, run
+}
+
+// The npm package works in a fresh Vite project without React, with and without hls.js.
+func TestE2EPackage(t *testing.T) {
+	project, run := installPackage(t, "testdata/vite")
+	run(`test ! -e node_modules/hls.js
+		test ! -e node_modules/@types/react
+		test -z "$(grep -P '\]\((?!https:)' node_modules/@sluicemedia/client/README.md)"
+		node --input-type=module -e 'import "@sluicemedia/client/react"'
 		node --input-type=module -e 'import "@sluicemedia/client"'
 		npm run build`)
 	size, err := strconv.Atoi(run(`cat dist/assets/*.js | gzip | wc -c`))
