@@ -16,7 +16,7 @@ video, img { position: absolute; inset: 0; width: 100%; height: 100%; object-fit
 img { background: #000; pointer-events: none; }
 div { position: absolute; inset: 0; display: grid; place-content: center; justify-items: center; gap: 12px; padding: 16px; pointer-events: none; }
 p { margin: 0; max-width: 30em; padding: 10px 16px; border-radius: 10px; background: rgb(0 0 0 / 75%); text-align: center; white-space: pre-line; overflow-wrap: anywhere; }
-p::first-line { font-weight: 600; }
+strong { font-weight: 600; }
 [part=warning] { position: absolute; inset: 12px 12px auto; width: fit-content; margin: auto; font-size: 13px; }
 p:empty { position: absolute; padding: 0; }
 button { padding: 12px 24px; border: 0; border-radius: 99px; background: #fff; color: #12181d; font: inherit; font-weight: 600; cursor: pointer; pointer-events: auto; }
@@ -32,7 +32,10 @@ function createPart(tag, name) {
 /** @param {HTMLElement} part @param {Partial<Public.Notice> | null} [notice] */
 function writeNotice(part, notice) {
   const text = [notice?.title, notice?.detail].filter(Boolean).join('\n');
-  if (text !== part.textContent) part.textContent = text;
+  if (text === part.textContent) return;
+  const title = notice?.title ?? '';
+  part.textContent = text.slice(title.length);
+  if (title) part.prepend(Object.assign(document.createElement('strong'), { textContent: title }));
 }
 
 /** Returns a text that is the same for equivalent attributes. @param {Record<string, string | undefined>} options */
