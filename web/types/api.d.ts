@@ -199,7 +199,27 @@ export interface Remote {
   cause: string | null;
   detail?: string | null;
   warning?: string | null;
+  fingerprint?: string;
+  seen_fingerprint?: string;
   node: string | null;
+}
+
+export type RemoteKind = 'sources' | 'destinations';
+
+export interface RemoteChange {
+  url?: string;
+  secret?: string | null;
+  fingerprint?: string | null;
+  on_demand?: boolean;
+  enabled?: boolean;
+}
+
+/** The last encoder that the node refused for a room. */
+export interface Refusal {
+  time: string;
+  protocol: string;
+  problem: string;
+  detail: string;
 }
 
 export interface Joined {

@@ -6,6 +6,7 @@
 import { AnalyticsView } from './analyticsview.js';
 import { NodesView } from './nodes.js';
 import { OperatorAPI } from './operatorapi.js';
+import { RecordingsView } from './recordingsview.js';
 import { RevocationsView } from './revocations.js';
 import { RoomsView } from './rooms.js';
 import { WebhooksView } from './webhooks.js';
@@ -23,6 +24,7 @@ import { drawPill, problemText } from '../shared/widgets.js';
  * @property {API.Me | null} me null until it is known
  * @property {boolean | null} operator whether the token has "admin" on all rooms; null until it is known
  * @property {() => Promise<void>} refresh
+ * @property {(url: string) => Promise<void>} navigate shows another view or room without loading the page again
  * @property {(action: () => Promise<unknown>, done?: string) => Promise<void>} run runs an action, reports its result and
  *     refreshes the view
  */
@@ -33,10 +35,12 @@ const ALL_ROOMS = 'on all rooms (*)';
 const { base } = parseLocation('');
 const credentials = new Credentials('admin');
 /** @type {Page} */
-const page = { api: new OperatorAPI(base, () => credentials.token), base, credentials, me: null, operator: null, refresh, run };
+const page = { api: new OperatorAPI(base, () => credentials.token), base, credentials, me: null, operator: null, refresh, navigate, run };
 
+const rooms = new RoomsView(page);
 const tabs = [
-  { name: 'rooms', view: new RoomsView(page), needsOperator: false },
+  { name: 'rooms', view: rooms, needsOperator: false },
+  { name: 'recordings', view: new RecordingsView(page), needsOperator: false },
   { name: 'analytics', view: new AnalyticsView(page), needsOperator: false },
   { name: 'nodes', view: new NodesView(page), needsOperator: true },
   { name: 'webhooks', view: new WebhooksView(page), needsOperator: true },
@@ -55,13 +59,19 @@ async function run(action, done = '') {
     notify('bad', problemText(error));
   }
   await refresh();
-  if (document.activeElement === document.body) $('board').focus({ preventScroll: true }); // the action removed its button
+  restoreFocus();
+}
+
+/** Keeps the focus in the view when the control that had it is gone. */
+function restoreFocus() {
+  if (document.activeElement === document.body) $('board').focus({ preventScroll: true });
 }
 
 /** Draws the tabs and the caller, and hides the other views. */
 function drawFrame() {
   const current = currentTab();
-  setTitle(current.link.textContent);
+  if (current.view !== rooms) rooms.leave();
+  setTitle(rooms.title ?? current.link.textContent);
   for (const tab of tabs) {
     tab.link.ariaCurrent = tab === current ? 'page' : null;
     restrict(tab.link, tab.needsOperator && page.operator === false ? 'admin' : '', ALL_ROOMS);
@@ -76,16 +86,19 @@ function drawFrame() {
 function drawResult(error) {
   const refused = error?.status === 401 || error?.status === 403 || error?.problem === 'too-many-failures';
   const { name, needsOperator } = currentTab();
-  drawPill($('state'), error ? 'bad' : 'live', error ? (refused ? 'No access' : 'No response') : 'Live');
+  drawPill($('state'), error ? 'bad' : 'good', error ? (refused ? 'No access' : 'No response') : 'Connected');
   showText($('outdated'), error && !refused ? `This view is not up to date. ${problemText(error)}` : '');
   const wasHidden = $('ask').hidden;
   show($('ask'), refused);
   show($('board'), !refused);
   if (!refused) return;
+  rooms.leave();
+  if (error.status === 401) credentials.stopRemembering(); // the other pages would keep sending it
   if (wasHidden) $('token').focus();
   setText($('ask-title'), error.status === 403 ? `This token cannot list ${name}.` : 'This page needs a token.');
-  setText($('ask-detail'), `Enter the admin key from “sluice init”, or any token with the “admin” grant ${needsOperator ? ALL_ROOMS : 'on the rooms to show'}. It is kept until you sign out or close this tab.`);
-  showText($('ask-problem'), (error.status !== 403 && credentials.token) || error.problem === 'origin-refused' ? problemText(error) : '');
+  setText($('ask-detail'), `Enter the admin key, which “sluice init” has saved in admin.txt, or any token with the “admin” grant ${needsOperator ? ALL_ROOMS : 'on the rooms to show'}.`);
+  const reason = error.problem === 'invalid-token' ? 'Wrong key. The admin key is in admin.txt, in the folder where you ran “sluice init”.' : problemText(error);
+  showText($('ask-problem'), (error.status !== 403 && credentials.token) || error.problem === 'origin-refused' ? reason : '');
 }
 
 async function load() {
@@ -127,31 +140,41 @@ function poll() {
 
 function showCurrentTab() {
   drawFrame();
-  refresh();
+  return refresh();
 }
 
-for (const { link } of tabs) {
-  link.addEventListener('click', (event) => {
-    if (!link.ariaDisabled && (event.ctrlKey || event.metaKey || event.shiftKey)) return; // opens another tab or window
-    event.preventDefault();
-    if (link.ariaDisabled || link.href === location.href) return;
-    history.pushState(null, '', link.href);
-    showCurrentTab();
-  });
+/** @type {Page['navigate']} */
+async function navigate(url) {
+  const isNew = new URL(url, location.href).href !== location.href;
+  if (isNew) history.pushState(null, '', url);
+  await showCurrentTab();
+  if (isNew) scrollTo(0, 0);
+  restoreFocus();
 }
-$('token-form').addEventListener('submit', (event) => {
+
+document.addEventListener('click', (event) => {
+  const link = event.target instanceof Element && event.target.closest('a[data-view], a[data-navigate][href]');
+  if (!(link instanceof HTMLAnchorElement)) return;
+  if (!link.ariaDisabled && (event.ctrlKey || event.metaKey || event.shiftKey)) return; // opens another tab or window
+  event.preventDefault();
+  if (!link.ariaDisabled) navigate(link.href);
+});
+$('token-form').addEventListener('submit', async (event) => {
   event.preventDefault();
   credentials.token = $input('token').value;
   $input('token').value = '';
   page.me = null;
   page.operator = null;
-  refresh();
+  page.api.forgetGrants();
+  await refresh();
+  if ($input('stay').checked && $('ask').hidden) credentials.remember();
 });
 $('sign-out').addEventListener('click', () => {
   credentials.forgetAll();
   location.reload(); // discards everything that the token has loaded
 });
 $('dismiss').addEventListener('click', () => notify('good', ''));
+window.addEventListener('storage', () => { if (credentials.signedOutElsewhere) location.reload(); });
 window.addEventListener('popstate', showCurrentTab);
 document.addEventListener('visibilitychange', poll);
 setInterval(poll, REFRESH_MS);

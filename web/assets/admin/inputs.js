@@ -76,7 +76,7 @@ export class InputManager {
   /** @type {WeakMap<Element, number>} when a tile's thumbnail may be requested again */
   #retryAt = new WeakMap();
 
-  /** @param {HTMLElement} element the room's @param {string} base @param {import('./room.js').Actions} actions */
+  /** @param {HTMLElement} element the room's @param {string} base @param {import('./roomactions.js').Actions} actions */
   constructor(element, base, actions) {
     this.#element = element;
     this.#base = base;
@@ -164,7 +164,7 @@ export class InputManager {
     const onAir = room.on_air ?? { video: room.program, audio: room.program }; // an older node reports none
     const number = this.#names.indexOf(p.name) + 1;
     setText(find(tile, '.identity'), this.#publishers.get(p.session) || p.identity || '');
-    drawPill(find(tile, '.pill.live'), p.live ? 'live' : 'warn', p.live ? 'Live' : 'Silent');
+    drawPill(find(tile, '.pill.live'), p.live ? 'good' : 'warn', p.live ? 'Live' : 'Silent');
     setText(find(tile, '.what'), (p.tracks ?? []).map(trackText).join('\n'));
     find(tile, '.preview-link', HTMLAnchorElement).href = pageLink(this.#base, 'play', room.name, { publication: p.name });
     find(tile, '.program').ariaPressed = String(onAir.video === p.name);

@@ -7,7 +7,16 @@ import { embedCode, pageLink } from '../shared/links.js';
 import { $, $select, copyOnClick, find, setText, show } from '../shared/ui.js';
 
 /** Returns the base URL that the node is configured with. @param {API.Room} room */
-export const nodeBase = (room) => room.urls.whip.slice(0, -`whip/${room.name}`.length);
+const nodeBase = (room) => room.urls.whip.slice(0, -`whip/${room.name}`.length);
+
+/** Returns the page's own address, unless that is a tunnel to a node with a public one. @param {string} base @param {API.Room} room */
+export function sharedBase(base, room) {
+  const isLoopback = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname);
+  return isLoopback && nodeBase(room).startsWith('https:') ? nodeBase(room) : base;
+}
+
+/** Reports whether viewers need no credentials. @param {API.Room} room @param {API.Me | null} me */
+export const admitsAnyone = (room, me) => room.public || (me?.authentication === false && !room.protected);
 
 /** Returns the HTML that plays a room on any site. @param {string} base @param {string} room */
 export const playerCode = (base, room) => `<script type="module" src="${base}client/v1/player.js"></script>\n<sluice-player room="${room}"></sluice-player>`;

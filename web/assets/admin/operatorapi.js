@@ -1,5 +1,5 @@
 /**
- * A client for the parts of the control API that only /admin uses: stream keys, sources, nodes, webhooks and revocations.
+ * A client for the parts of the control API that only /admin uses: stream keys, sources, destinations, nodes, webhooks and revocations.
  * @module
  */
 /** @import * as API from '../../types/api.js' */
@@ -9,14 +9,46 @@ import { asProblem } from '../client/problem.js';
 /** A test event waits for the slowest endpoint, for up to --webhook-timeout, and a replay may move many events. */
 const SLOW = { timeoutMs: 60000 };
 const MAX_PAGE = 1000;
+const PARALLEL_REQUESTS = 4;
+/** A view or dialog that covers all rooms reads this many. */
+export const MAX_ROOMS = 1000;
 
 /** @param {...string} segments */
 const roomPath = (...segments) => `v1/rooms/${segments.map(encodeURIComponent).join('/')}`;
 /** @param {string} id */
 const nodePath = (id) => `v1/nodes/${encodeURIComponent(id)}`;
 
+/**
+ * Makes a request for each room, a few at a time, so that none times out in the browser's queue.
+ * @template T @param {API.Room[]} rooms @param {(room: API.Room) => Promise<T>} request
+ */
+export async function mapRooms(rooms, request) {
+  const results = [];
+  for (let i = 0; i < rooms.length; i += PARALLEL_REQUESTS) results.push(...await Promise.all(rooms.slice(i, i + PARALLEL_REQUESTS).map(request)));
+  return results;
+}
+
 /** OperatorAPI extends AdminAPI with the routes that other pages do not need. */
 export class OperatorAPI extends AdminAPI {
+  /** @type {Map<string, API.Me | null>} the caller in each room */
+  #callers = new Map();
+
+  /** @param {string} room @returns {Promise<string[] | undefined>} the token's grants in a room, unless they are unknown */
+  async grants(room) {
+    if (!this.#callers.get(room)) this.#callers.set(room, await this.me(room));
+    return this.#callers.get(room)?.grants;
+  }
+
+  /** Call it when the token changes. */
+  forgetGrants() {
+    this.#callers.clear();
+  }
+
+  /** Stream keys, sources and destinations need a permanent room. @param {string} room */
+  makePermanent(room) {
+    return this.change(room, {});
+  }
+
   /** Reports whether the token has "admin" on all rooms, which /v1/me does not tell. Returns null if that is unknown. */
   async isOperator() {
     try {
@@ -32,14 +64,34 @@ export class OperatorAPI extends AdminAPI {
     return this.send('POST', roomPath(room, 'keys'), { name: 'Encoder' });
   }
 
-  /** @param {string} room @returns {Promise<API.Remote>} the source of the default publication */
-  source(room) {
-    return this.send('GET', roomPath(room, 'sources', 'main'));
+  /** @param {string} room @returns {Promise<{items: API.StreamKey[], last_refusal?: API.Refusal}>} */
+  streamKeys(room) {
+    return this.#items(room, 'keys');
   }
 
-  /** @param {string} room @param {{url: string, on_demand: boolean}} source */
-  putSource(room, source) {
-    return this.send('PUT', roomPath(room, 'sources', 'main'), source);
+  /** @param {string} room @param {API.RemoteKind} kind @returns {Promise<API.Remote[]>} */
+  async remotes(room, kind) {
+    return /** @type {API.Remote[]} */ ((await this.#items(room, kind)).items);
+  }
+
+  /** Reads a list that always fits into one page. @template T @param {string} room @param {string} kind @returns {Promise<{items: T[]}>} */
+  async #items(room, kind) {
+    try {
+      return await this.send('GET', roomPath(room, kind));
+    } catch (error) {
+      if (asProblem(error).status !== 404) throw error; // 404: the room is not permanent, or the node is older
+      return { items: [] };
+    }
+  }
+
+  /** @param {string} room @param {API.RemoteKind} kind @param {string} name @param {API.RemoteChange} settings @returns {Promise<API.Remote>} */
+  putRemote(room, kind, name, settings) {
+    return this.send('PUT', roomPath(room, kind, name), settings);
+  }
+
+  /** @param {string} room @param {API.RemoteKind} kind @param {string} name @param {API.RemoteChange} change @returns {Promise<API.Remote>} */
+  changeRemote(room, kind, name, change) {
+    return this.send('PATCH', roomPath(room, kind, name), change);
   }
 
   /** @param {string} room @param {string} kind "keys", "sources" or "destinations" @param {string} id */

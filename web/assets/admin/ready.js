@@ -3,8 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { nodeBase, playerCode } from './links.js';
-import { remoteState } from './roomitems.js';
+import { admitsAnyone, playerCode, sharedBase } from './links.js';
 import { showText, timeText } from './widgets.js';
 import { spareKey } from '../shared/credentials.js';
 import { embedCode, pageLink } from '../shared/links.js';
@@ -30,12 +29,6 @@ function copyField(name, label, value, code = false) {
   find(row, 'button').ariaLabel = `Copy: ${label}`;
   copyOnClick(find(row, 'button'), () => value);
   return row;
-}
-
-/** Returns the page's own address, unless that is a tunnel to a node with a public one. @param {string} base @param {API.Room} room */
-function sharedBase(base, room) {
-  const isLoopback = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname);
-  return isLoopback && nodeBase(room).startsWith('https:') ? nodeBase(room) : base;
 }
 
 /** Returns the protocols that the node accepts, beginning with the one that most encoders have. @param {string} base @param {Setup} setup */
@@ -68,13 +61,15 @@ export class ReadyDialog {
   #setup = null;
   #base = '';
 
-  /** @param {import('./admin.js').Page} page */
-  constructor(page) {
+  /** @param {import('./admin.js').Page} page @param {(room: string) => void} onClose */
+  constructor(page, onClose) {
     this.#page = page;
     $('ready-protocol').addEventListener('change', () => { if (this.#setup) this.#drawEncoder(this.#setup); });
     this.#dialog.addEventListener('close', () => {
       if (this.#dialog.open) return; // the event is late, and the dialog shows the next setup
-      if (this.#setup) spareKey(this.#setup.room.name).value = '';
+      if (!this.#setup) return;
+      spareKey(this.#setup.room.name).value = '';
+      onClose(this.#setup.room.name);
       this.#setup = null;
       for (const row of this.#dialog.querySelectorAll('[data-copy]')) row.remove();
       $('ready-publish').removeAttribute('href');
@@ -99,7 +94,7 @@ export class ReadyDialog {
     }
     setText($('ready-open'), task === 'meeting' ? 'Join as host' : 'Watch');
     $('ready-open', HTMLAnchorElement).href = pageLink(this.#page.base, task === 'meeting' ? 'meet' : 'play', room.name);
-    const isOpen = room.public || (this.#page.me?.authentication === false && !room.protected);
+    const isOpen = admitsAnyone(room, this.#page.me);
     $('ready-links').replaceChildren(...this.#linksOf(setup, isOpen));
     const invite = setup.speakers ?? viewers;
     const access = isOpen ? 'Anyone can open these.' : 'Viewers also need a token or an invite.';
@@ -112,13 +107,10 @@ export class ReadyDialog {
     const [setup, { api }] = [this.#setup, this.#page];
     if (!setup || setup.task === 'meeting') return;
     const { name } = setup.room;
-    const state = await (setup.task === 'camera'
-      ? api.source(name).then(remoteState)
-      : api.room(name).then(({ room }) => (room.live ? { tone: 'live', text: 'Live' } : { tone: '', text: 'Waiting for video' }))
-    ).catch(() => null); // the list behind the dialog reports failures
+    const current = await api.room(name).catch(() => null); // the list behind the dialog reports failures
     if (setup !== this.#setup) return;
-    show($('ready-state'), state !== null);
-    if (state) drawPill($('ready-state'), state.tone, state.text);
+    show($('ready-state'), current !== null);
+    if (current) drawPill($('ready-state'), current.room.live ? 'live' : '', current.room.live ? 'Live' : 'Waiting for video');
   }
 
   /** @param {Setup} setup */

@@ -1,91 +1,100 @@
 /**
- * The sources, destinations and stream keys of one room on the /admin page.
+ * The sources, destinations and stream keys on a room's page.
  * @module
  */
 /** @import * as API from '../../types/api.js' */
+import { destinationLabel } from './platforms.js';
+import { faultDetail, faultText, remoteState } from './remotestate.js';
+import { sourceLabel } from './roomstatus.js';
 import { showText, timeText } from './widgets.js';
-import { asProblem } from '../client/problem.js';
 import { cloneTemplate, find, setText, show } from '../shared/ui.js';
-import { KeyedList, drawPill, onClick, problemText } from '../shared/widgets.js';
+import { KeyedList, drawPill, onClick } from '../shared/widgets.js';
 
-const REFRESH_MS = 3000;
-/** @type {Record<string, string>} */
-const STATE_TEXT = { idle: 'Idle', connecting: 'Connecting', live: 'Live', retrying: 'Retrying' };
+/** @typedef {API.Remote & {label: string}} RemoteItem */
+/** @typedef {API.StreamKey & {inUse: boolean}} KeyItem */
 
-/** @typedef {import('./room.js').Actions['deleteItem']} DeleteItem */
+/** RoomItems draws the three lists. It hides an empty one that does not suit the room's kind. */
+export class RoomItems {
+  #element;
+  #actions;
+  /** @type {KeyedList<RemoteItem>} */
+  #sources;
+  /** @type {KeyedList<RemoteItem>} */
+  #destinations;
+  /** @type {KeyedList<KeyItem>} */
+  #keys;
 
-/** @template T ItemList shows one list of a room, and hides its section while it is empty. */
-class ItemList {
-  #section;
-  #kind;
-  #keyOf;
-  #list;
-  #busy = false;
-
-  /**
-   * @param {HTMLElement} room @param {DeleteItem} deleteItem @param {string} kind
-   * @param {(item: T) => string} keyOf @param {(row: HTMLElement, item: T) => void} draw
-   */
-  constructor(room, deleteItem, kind, keyOf, draw) {
-    this.#section = find(room, `[data-items=${kind}]`);
-    this.#kind = kind;
-    this.#keyOf = keyOf;
-    this.#list = new KeyedList(find(this.#section, 'ul'), (id) => {
-      const row = cloneTemplate('item-template');
-      const button = find(row, '.delete-item');
-      button.ariaLabel = `Delete ${id}`;
-      onClick(button, () => deleteItem(kind, id));
+  /** @param {HTMLElement} element the room's page @param {import('./roomactions.js').Actions} actions */
+  constructor(element, actions) {
+    this.#element = element;
+    this.#actions = actions;
+    this.#sources = new KeyedList(find(this.#section('sources'), 'ul'), (_, item) => this.#createRemoteRow('sources', item), drawRemote);
+    this.#destinations = new KeyedList(find(this.#section('destinations'), 'ul'), (_, item) => this.#createRemoteRow('destinations', item), drawRemote);
+    this.#keys = new KeyedList(find(this.#section('keys'), 'ul'), (id, item) => {
+      const row = cloneTemplate('key-template');
+      onClick(find(row, '.delete-item'), () => actions.deleteItem('keys', id, keyLabel(item())));
       return row;
-    }, draw);
+    }, drawKey);
+    onClick(find(this.#section('sources'), '.add'), actions.addCamera);
+    onClick(find(this.#section('sources'), '.open-wall'), actions.wall);
+    onClick(find(this.#section('destinations'), '.add'), actions.restream);
+    onClick(find(this.#section('keys'), '.add'), actions.newKey);
   }
 
-  /** Does nothing if the list was read recently. @param {import('../shared/adminapi.js').AdminAPI} api @param {string} room */
-  async refresh(api, room) {
-    if (this.#busy) return;
-    this.#busy = true;
-    /** @type {T[]} */
-    let items = [];
-    let problem = '';
-    try {
-      items = /** @type {T[]} */ ((await api.pages(`v1/rooms/${encodeURIComponent(room)}/${this.#kind}`, Infinity)).items);
-    } catch (error) {
-      if (asProblem(error).status !== 404) problem = problemText(error); // 404: the room is not permanent, or the node is older
-    }
-    this.#list.update(items, this.#keyOf);
-    showText(find(this.#section, '.items-problem'), problem);
-    show(this.#section, items.length > 0 || problem !== '');
-    setTimeout(() => { this.#busy = false; }, REFRESH_MS);
+  /** @param {API.Room} room @param {import('./roomstatus.js').RoomStatus} status @param {string} kind */
+  draw(room, { sources, destinations, keys, refusal, sessions }, kind) {
+    this.#sources.update(sources.map((s) => ({ ...s, label: sourceLabel(room, s) })), (s) => s.name);
+    this.#destinations.update(destinations.map((d) => ({ ...d, label: destinationLabel(d) })), (d) => d.name);
+    this.#keys.update(keys.map((key) => ({ ...key, inUse: sessions.some((s) => !s.claimed && s.identity === key.identity) })), (key) => key.id);
+    show(this.#section('sources'), sources.length > 0);
+    show(this.#section('destinations'), destinations.length > 0 || kind !== 'meeting');
+    show(this.#section('keys'), keys.length > 0 || kind === 'broadcast' || Boolean(refusal));
+    showText(find(this.#element, '.refusal'), refusal ? `An encoder was refused on ${timeText(refusal.time)} (${refusal.protocol.toUpperCase()}). ${refusal.detail}` : '');
+  }
+
+  /** @param {string} name */
+  #section(name) {
+    return find(this.#element, `[data-items=${name}]`);
+  }
+
+  /** @param {API.RemoteKind} kind @param {() => RemoteItem} item */
+  #createRemoteRow(kind, item) {
+    const row = cloneTemplate('remote-template');
+    show(find(row, '.toggle'), kind === 'destinations');
+    onClick(find(row, '.toggle'), () => this.#actions.toggle(item()));
+    onClick(find(row, '.trust'), () => this.#actions.trust(kind, item()));
+    onClick(find(row, '.edit-item'), () => (kind === 'sources' ? this.#actions.editCamera(item()) : this.#actions.restream(item())));
+    onClick(find(row, '.delete-item'), () => this.#actions.deleteItem(kind, item().name, item().label));
+    return row;
   }
 }
 
-/** @param {HTMLElement} room the element of a room @param {(identity: string) => boolean} hasSession @param {DeleteItem} deleteItem */
-export const createItemLists = (room, hasSession, deleteItem) => [
-  new ItemList(room, deleteItem, 'sources', (source) => source.name, drawRemote),
-  new ItemList(room, deleteItem, 'destinations', (destination) => destination.name, drawRemote),
-  new ItemList(room, deleteItem, 'keys', (/** @type {API.StreamKey} */ key) => key.id, (row, key) => drawKey(row, key, hasSession(key.identity))),
-];
-
-/** Returns the pill of a source or destination. @param {API.Remote} remote */
-export function remoteState({ enabled, state, cause }) {
-  const text = enabled === false ? 'Disabled' : STATE_TEXT[state] ?? state;
-  return cause ? { tone: 'bad', text: `${text}: ${cause}` } : { tone: { live: 'live', connecting: 'warn', retrying: 'warn' }[state] ?? '', text };
-}
-
-/** @param {HTMLElement} row @param {API.Remote} remote */
+/** @param {HTMLElement} row @param {RemoteItem} remote */
 function drawRemote(row, remote) {
-  const { name, target, publication, on_demand: onDemand, enabled, node, detail, warning } = remote;
-  setText(find(row, '.name'), name);
-  setText(find(row, '.identity'), target);
+  const { label, target, publication, on_demand: onDemand, enabled, node } = remote;
+  setText(find(row, '.name'), label);
+  const about = [target, onDemand && 'on demand', enabled !== undefined && publication && `sends ${publication}`].filter(Boolean).join(' · ');
+  setText(find(row, '.about'), about);
   const { tone, text } = remoteState(remote);
   drawPill(find(row, '.pill'), tone, text);
-  const details = [onDemand && 'on demand', enabled !== undefined && `sends ${publication || 'the program'}`, node && `on node ${node}`, detail, warning];
-  setText(find(row, '.what'), details.filter(Boolean).join(' · '));
+  find(row, '.pill').title = node ? `On node ${node}` : '';
+  showText(find(row, '.fault'), faultText(remote));
+  showText(find(row, '.fault-detail'), faultDetail(remote));
+  show(find(row, '.trust'), Boolean(remote.seen_fingerprint));
+  find(row, '.toggle').ariaChecked = String(Boolean(enabled));
+  find(row, '.toggle').ariaLabel = `Send to ${label}`;
+  find(row, '.edit-item').ariaLabel = `Edit ${label}`;
+  find(row, '.delete-item').ariaLabel = `Delete ${label}`;
 }
 
-/** @param {HTMLElement} row @param {API.StreamKey} key @param {boolean} inUse */
-function drawKey(row, key, inUse) {
-  setText(find(row, '.name'), key.name || 'Unnamed key');
-  setText(find(row, '.identity'), key.id);
-  drawPill(find(row, '.pill'), inUse ? 'live' : '', inUse ? 'In use' : 'Idle');
-  setText(find(row, '.what'), `created ${timeText(key.created)}${key.creator ? ` by ${key.creator}` : ''}`);
+/** @param {API.StreamKey} key */
+const keyLabel = (key) => key.name || 'Unnamed key';
+
+/** @param {HTMLElement} row @param {KeyItem} key */
+function drawKey(row, key) {
+  setText(find(row, '.name'), keyLabel(key));
+  setText(find(row, '.about'), `Created ${timeText(key.created)}`);
+  find(row, '.about').title = `ID ${key.id}${key.creator ? `, created by ${key.creator}` : ''}`;
+  drawPill(find(row, '.pill'), key.inUse ? 'good' : '', key.inUse ? 'In use' : 'Idle');
+  find(row, '.delete-item').ariaLabel = `Delete ${keyLabel(key)}`;
 }

@@ -3,7 +3,7 @@
  * @module
  */
 import { asProblem } from '../client/problem.js';
-import { $, find, setText, show } from '../shared/ui.js';
+import { $, createElement, find, setText, show } from '../shared/ui.js';
 import { confirmDialog, problemText } from '../shared/widgets.js';
 
 const NOTICE_MS = 6000;
@@ -21,6 +21,9 @@ export function restrict(control, missing, where = '') {
   if (control instanceof HTMLButtonElement) control.disabled = missing !== '';
   else control.ariaDisabled = missing ? 'true' : null;
 }
+
+/** @param {string[] | undefined} grants undefined if unknown @param {string} grant @returns {string} the grant if the token lacks it, else '' */
+export const missingGrant = (grants, grant) => (grants?.includes(grant) === false ? grant : '');
 
 /** Sets an element's text, and hides the element if there is none. @param {HTMLElement} element @param {string} text */
 export function showText(element, text) {
@@ -63,6 +66,21 @@ export function showFormProblem(form, message, field = '') {
   control.focus();
 }
 
+/** Explains why a form's request has failed. @param {HTMLFormElement} form @param {unknown} error */
+function showRefusal(form, error) {
+  const { problem, detail } = asProblem(error);
+  const field = problem === 'field-invalid' ? detail.split(' ')[0] : ''; // the detail begins with the field's name
+  if (problem === 'room-exists') showFormProblem(form, 'A room of this name already exists. Choose another name.', 'name');
+  else if (detail.startsWith('secret is needed again')) showFormProblem(form, 'Enter the password or key again: the stored one is not sent to another server.', field);
+  else showFormProblem(form, form.elements.namedItem(field) ? `Check the marked field: ${detail}` : problemText(error), field);
+  if (problem === 'address-not-allowed') markCode(find(form, '.form-problem'));
+}
+
+/** Shows what an element's text has in backticks as code. @param {HTMLElement} element */
+function markCode(element) {
+  element.replaceChildren(...element.textContent.split('`').map((part, i) => (i % 2 ? createElement('code', '', part) : part)));
+}
+
 /**
  * Runs an action when a form is submitted, one at a time. If it fails, the form keeps its input and shows the error.
  * @param {HTMLFormElement} form its controls are named after the fields of the request @param {() => Promise<void>} action
@@ -77,9 +95,7 @@ export function onSubmit(form, action) {
     try {
       await action();
     } catch (error) {
-      const { problem, detail } = asProblem(error);
-      const field = problem === 'field-invalid' ? detail.split(' ')[0] : ''; // the detail begins with the field's name
-      showFormProblem(form, form.elements.namedItem(field) ? `Check the marked field: ${detail}` : problemText(error), field);
+      showRefusal(form, error);
       if (!form.checkVisibility()) notify('bad', problemText(error)); // the user closed the dialog meanwhile
     } finally {
       button.ariaDisabled = null;

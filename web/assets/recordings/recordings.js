@@ -1,6 +1,6 @@
 /**
  * The page /recordings/{room}: start and stop recordings, play, download and delete them.
- * Fragment: #token=….
+ * Query: play=ID. Fragment: #token=….
  * @module
  */
 /** @import * as API from '../../types/api.js' */
@@ -8,7 +8,8 @@ import { AdminAPI } from '../shared/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
 import { asProblem } from '../client/problem.js';
 import { RecordingView } from './view.js';
-import { summaryOf, isComposing, isRunning, manifestOf, localFileURL, startText, stateOf, completenessText } from '../shared/recordingformat.js';
+import { summaryOf, hasFiles, isComposing, isRunning, manifestOf, startText, stateOf, completenessText } from '../shared/recordingformat.js';
+import { drawThumbnail } from '../shared/thumbnail.js';
 import { $, $input, $select, find, createElement, parseLocation, setText, setTitle, show, cloneTemplate } from '../shared/ui.js';
 import { KeyedList, drawPill, onClick, problemText, confirmDialog } from '../shared/widgets.js';
 
@@ -16,7 +17,7 @@ const REFRESH_MS = 2000;
 const RUNNING_REFRESH_MS = 1000; // its length is shown in seconds, and the progress of composing
 const BLOB_LIFETIME_MS = 60000; // a browser that prompts for a location reads the blob only afterwards
 
-const { base, room } = parseLocation('recordings');
+const { base, room, query } = parseLocation('recordings');
 const credentials = new Credentials(`recordings:${room}`);
 const api = new AdminAPI(base, () => credentials.token || credentials.adminToken);
 const view = new RecordingView(base);
@@ -24,6 +25,10 @@ const rows = new KeyedList($('recordings'), createRow, drawRow);
 
 /** @type {API.Recording[]} newest first */
 let recordings = [];
+/** The ID of the recording that the link asks to play, until the list has loaded. */
+let linkedID = query.get('play');
+/** @type {API.Me | null} */
+let me = null;
 
 // ---- actions -------------------------------------------------------------------
 
@@ -80,7 +85,6 @@ function createRow(_id, item) {
     $('view').focus({ preventScroll: true });
     view.reveal();
   });
-  find(row, 'img').addEventListener('error', () => show(find(row, 'img'), false));
   onClick(find(row, '.act'), () => (isRunning(item()) ? runAction(() => api.stopRecording(item().id)) : remove(item())));
   return row;
 }
@@ -101,12 +105,7 @@ function drawRow(row, r) {
   setText(child('.act'), action);
   child('.act').className = `act ${isRunning(r) ? 'danger' : 'secondary'}`;
   child('.act').setAttribute('aria-label', `${action} the recording from ${startText(r)}`);
-  const thumbnail = r.parts.find((part) => part.thumbnail_url)?.thumbnail_url;
-  const image = find(row, 'img', HTMLImageElement);
-  if (thumbnail && image.src !== localFileURL(base, thumbnail)) {
-    image.src = localFileURL(base, thumbnail);
-    show(image, true);
-  }
+  drawThumbnail(find(row, 'img', HTMLImageElement), base, r);
 }
 
 /** @param {API.Recording | null} chosen null when there is no recording */
@@ -128,8 +127,32 @@ function drawList({ items, unreachable }) {
   recordings = items;
   const partial = unreachable.length > 0;
   showMessage($('trouble'), partial ? `Recordings may be missing here: no response from ${unreachable.join(', ')}.` : '');
+  const linked = items.find((r) => r.id === linkedID);
+  linkedID = null;
+  if (linked) {
+    view.draw(linked);
+    if (hasFiles(linked)) $('video', HTMLVideoElement).play().catch(() => {}); // if the browser refuses, the player has a button
+  }
   // One slow response from a node must not stop playback.
   draw(items.find((r) => r.id === view.recording?.id) ?? (partial ? view.recording : null) ?? items[0] ?? null);
+}
+
+/** Shows the room's title, and offers layouts if it has several publications, as far as the token may know these. */
+async function describeRoom() {
+  me ??= await api.me(room);
+  const isAdmin = Boolean(me?.grants.includes('admin'));
+  /** @type {Partial<API.Room>} */
+  let known = {};
+  try {
+    if (isAdmin) known = (await api.room(room)).room;
+    else if (me?.grants.includes('subscribe')) known = await api.send('GET', `v1/rooms/${encodeURIComponent(room)}/info`);
+  } catch {
+    // Recordings outlast their room.
+  }
+  setTitle(`Recordings of ${known.title || room}`);
+  setText($('room'), known.title || room);
+  show($('manage'), isAdmin && Boolean(known.name));
+  show($('start-layout'), (known.publications ?? recordings[0]?.parts.length ?? 0) > 1 || $select('start-layout').value !== '');
 }
 
 /** @param {import('../client/problem.js').Problem} error */
@@ -155,6 +178,7 @@ async function refresh() {
   try {
     const list = await api.recordings(room);
     if (request === latestRequest) drawList(list);
+    await describeRoom();
   } catch (error) {
     if (request === latestRequest) drawProblem(asProblem(error));
   }
@@ -170,6 +194,7 @@ function poll() {
 
 setTitle(`Recordings of ${room}`);
 setText($('room'), room);
+$('manage', HTMLAnchorElement).href = `${base}admin?room=${encodeURIComponent(room)}`;
 onClick($('start'), () => runAction(async () => {
   const started = await api.startRecording(room, $select('start-layout').value);
   if ($('video', HTMLVideoElement).paused) view.draw(started);
@@ -179,6 +204,7 @@ onClick($('manifest'), () => runAction(saveManifest));
 $('token-form').addEventListener('submit', (event) => {
   event.preventDefault();
   credentials.token = $input('token').value;
+  me = null;
   refresh();
 });
 document.addEventListener('visibilitychange', poll);

@@ -1,19 +1,21 @@
 /**
  * Tokens and invite secrets. They are read from the URL fragment, which browsers do not send to servers, and kept in
- * session storage.
+ * session storage. Only an admin's token can be in local storage, at the user's request.
  * @module
  */
 
-/** TabValue is a string that lasts as long as the tab. */
-export class TabValue {
+/** StoredValue is a string in the browser's storage. */
+class StoredValue {
+  #storage;
   #key;
   #value = '';
 
-  /** @param {string} key '' keeps the value in memory only */
-  constructor(key) {
+  /** @param {'sessionStorage' | 'localStorage'} storage @param {string} key '' keeps the value in memory only */
+  constructor(storage, key) {
+    this.#storage = storage;
     this.#key = key;
     try {
-      if (key) this.#value = sessionStorage.getItem(key) ?? '';
+      if (key) this.#value = window[this.#storage].getItem(key) ?? '';
     } catch {
       // If storage is blocked, the value lasts only as long as the page.
     }
@@ -27,20 +29,28 @@ export class TabValue {
     this.#value = value;
     if (!this.#key) return;
     try {
-      if (value) sessionStorage.setItem(this.#key, value);
-      else sessionStorage.removeItem(this.#key);
+      if (value) window[this.#storage].setItem(this.#key, value);
+      else window[this.#storage].removeItem(this.#key);
     } catch {
       // See the constructor.
     }
   }
 
-  /** Whether another page of this tab has changed the stored value. */
+  /** Whether another page has changed the stored value. */
   get stale() {
     try {
-      return this.#key !== '' && (sessionStorage.getItem(this.#key) ?? '') !== this.#value;
+      return this.#key !== '' && (window[this.#storage].getItem(this.#key) ?? '') !== this.#value;
     } catch {
       return false; // see the constructor
     }
+  }
+}
+
+/** TabValue is a string that lasts as long as the tab. */
+export class TabValue extends StoredValue {
+  /** @param {string} key */
+  constructor(key) {
+    super('sessionStorage', key);
   }
 }
 
@@ -55,6 +65,7 @@ export class Credentials {
   #token;
   #invite;
   #admin;
+  #remembered;
 
   /**
    * Credentials in the fragment replace the stored ones, and are removed from the URL so that a copied link does not
@@ -65,11 +76,12 @@ export class Credentials {
     this.#token = new TabValue(scope && `sluice.token:${scope}`);
     this.#invite = new TabValue(scope && `sluice.invite:${scope}`);
     this.#admin = scope === 'admin' ? this.#token : new TabValue(scope && 'sluice.token:admin');
+    this.#remembered = new StoredValue('localStorage', scope && 'sluice.token:admin');
     // Browsers do not reload for a link that differs from the open page only in its fragment.
     window.addEventListener('hashchange', () => { if (inFragment()) location.reload(); });
     // The Back button can restore a page that still has the token or invite of a user who has signed out since.
     window.addEventListener('pageshow', (event) => {
-      if (event.persisted && (this.#admin.stale || this.#token.stale || this.#invite.stale)) location.reload();
+      if (event.persisted && (this.signedOutElsewhere || this.#admin.stale || this.#token.stale || this.#invite.stale)) location.reload();
     });
     if (!inFragment()) return;
     const given = fragment();
@@ -83,7 +95,7 @@ export class Credentials {
   }
 
   get token() {
-    return this.#token.value;
+    return this.#token === this.#admin ? this.adminToken : this.#token.value;
   }
 
   /** Setting a token discards the invite. */
@@ -100,8 +112,27 @@ export class Credentials {
     this.#invite.value = '';
   }
 
-  /** Forgets the tokens and invites of all pages in this tab. */
+  /** Keeps the admin's token for all tabs, and after the browser closes. */
+  remember() {
+    this.#remembered.value = this.adminToken;
+    this.#admin.value = '';
+  }
+
+  /** Undoes remember if the remembered token is the one in use. */
+  stopRemembering() {
+    if (this.#admin.value) return;
+    this.#admin.value = this.#remembered.value;
+    this.#remembered.value = '';
+  }
+
+  /** Whether another page has removed or replaced the remembered token. */
+  get signedOutElsewhere() {
+    return this.#remembered.value !== '' && this.#remembered.stale;
+  }
+
+  /** Forgets the remembered token, and the tokens and invites of all pages in this tab. */
   forgetAll() {
+    this.#remembered.value = '';
     this.#token.value = '';
     this.forgetInvite();
     try {
@@ -113,9 +144,9 @@ export class Credentials {
     }
   }
 
-  /** The token entered on /admin in this tab. */
+  /** The token entered on /admin in this tab, or else the remembered one. */
   get adminToken() {
-    return this.#admin.value;
+    return this.#admin.value || this.#remembered.value;
   }
 
   /** The user's own token, from this page or else from /admin. It is '' for a guest. */

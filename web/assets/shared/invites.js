@@ -27,6 +27,7 @@ export const canInvite = (grants) => grants.includes('admin') || (grants.include
  * @property {string} room
  * @property {(keyof typeof PAGES)[]} pages to show links for
  * @property {boolean} [viewOnly] create only invites that cannot publish
+ * @property {boolean} [lasting] suggest the longest validity
  * @property {string} [publication] the publication that the links refer to
  */
 
@@ -77,7 +78,7 @@ export class InviteDialog {
     const name = Object.assign(createElement('input'), { name: 'label', maxLength: 40, placeholder: 'Optional', autocomplete: 'off' });
     const hours = createElement('select');
     hours.append(...Object.entries(HOURS).map(([text, value]) => new Option(text, String(value))));
-    hours.value = String(HOURS['7 days']);
+    hours.value = String(HOURS[this.#options.lasting ? '1 year' : '7 days']);
     const fixed = Boolean(this.#options.viewOnly);
     const viewOnly = Object.assign(createElement('input'), { type: 'checkbox', checked: fixed, disabled: fixed });
     const check = createElement('label', 'check', 'View only');

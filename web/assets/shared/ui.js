@@ -51,8 +51,8 @@ export function parseLocation(page, location = window.location) {
   return { base, room: safeDecode(location.pathname.slice(mark + page.length + 2)), query };
 }
 
-/** @param {string} text */
-function safeDecode(text) {
+/** Decodes percent-encoding, and returns other text as it is. @param {string} text */
+export function safeDecode(text) {
   try {
     return decodeURIComponent(text);
   } catch {

@@ -70,11 +70,18 @@ func TestE2EAccessibleAdmin(t *testing.T) {
 	p.WaitText("#ask-title", "token")
 	p.audit("sign-in")
 	p.SubmitToken("owner-key")
+	p.openDetails("show")
 	p.WaitText("[data-room=show] .sessions", "publishes")
+	p.audit("details")
+	p.Click(".back")
+	p.WaitText("#rooms", "Town hall")
 	p.Click("[data-room=show] .more-actions")
 	p.audit("rooms")
 	for _, button := range []string{".links", ".invite", ".access", "#new-meeting", "#new-camera", "#new-broadcast"} {
 		p.Run(`q('dialog[open]')?.close()`, nil)
+		if strings.HasPrefix(button, ".") {
+			p.Click(".more-actions")
+		}
 		p.Click(button)
 		p.Until(`q('dialog[open]') !== null`)
 		p.audit(button[1:])
@@ -83,6 +90,8 @@ func TestE2EAccessibleAdmin(t *testing.T) {
 	p.WaitText("#ready-state", "Waiting")
 	p.audit("ready")
 	p.Click("#ready-done")
+	p.WaitText(".overview", "Off air")
+	p.audit("off-air")
 	for view, content := range map[string]string{"analytics": "#report", "nodes": ".node", "webhooks": "#no-webhooks", "revocations": "#no-revocations"} {
 		p.Click("[data-view=" + view + "]")
 		p.WaitText(content, "")

@@ -21,7 +21,7 @@ func TestE2EAdminSwitchesInputs(t *testing.T) {
 	camera := s.Publish("camera", gatewaytest.FFmpegOptions{Size: "240x136", FPS: 10, GOP: 10, Bitrate: "100k"})
 	s.Publish("main", gatewaytest.FFmpegOptions{})
 	viewers := []harness.Page{s.Watch("/embed/show?mode=webrtc", gatewaytest.PageOptions{}), s.Watch("/embed/show?mode=hls", gatewaytest.PageOptions{})}
-	p := adminPage{s.Open(s.URL + "/admin#token=owner-key"), t}
+	p := adminPage{s.Open(s.URL + "/admin?room=show&tab=details#token=owner-key"), t}
 	p.Resize(800, 700)
 	onAir := func(name string, width int) {
 		p.Until(fmt.Sprintf(`q(%q)?.ariaPressed === 'true' && document.querySelectorAll('.program[aria-pressed=true]').length === 1`, inputTile(name)+".program"))
@@ -64,7 +64,7 @@ func TestE2EAdminSwitchesInputs(t *testing.T) {
 
 func TestE2EAdminSetsUpMix(t *testing.T) {
 	s := harness.StartHLSShow(t, `"public":true,"mix":{"height":180}`, gatewaytest.BinaryOptions{Flags: []string{"--transcode-slots", "4"}}, gatewaytest.BrowserOptions{})
-	p := adminPage{s.Open(s.URL + "/admin#token=owner-key"), t}
+	p := adminPage{s.Open(s.URL + "/admin?room=show&tab=details#token=owner-key"), t}
 	for i, name := range []string{"camera", "main"} {
 		s.Publish(name, gatewaytest.FFmpegOptions{})
 		p.WaitText(inputTile(name)+".in-mix", fmt.Sprintf("In mix (%d)", i+1))
@@ -93,7 +93,7 @@ func TestE2EAdminSetsUpMix(t *testing.T) {
 func TestE2EAdminInputsWithoutFFmpeg(t *testing.T) {
 	s := harness.StartHLSShow(t, `"transcode":"auto","mix":{}`, gatewaytest.BinaryOptions{Flags: []string{"--ffmpeg", "off"}}, gatewaytest.BrowserOptions{})
 	s.Publish("main", gatewaytest.FFmpegOptions{Size: "426x240", FPS: 10, GOP: 10}) // large enough for a rung
-	p := adminPage{s.Open(s.URL + "/admin#token=owner-key"), t}
+	p := adminPage{s.Open(s.URL + "/admin?room=show&tab=details#token=owner-key"), t}
 	p.Resize(800, 700)
 	p.WaitText(inputTile("main")+".format", "H264 426×240")
 	p.WaitText(inputTile("main")+".no-picture", "ffmpeg")
@@ -103,12 +103,12 @@ func TestE2EAdminInputsWithoutFFmpeg(t *testing.T) {
 	p.Run(`q('.publications').scrollIntoView()`, nil)
 	p.inspect("no-ffmpeg")
 
-	// A hidden page starts no refresh, which begins with the list of rooms, and loads no thumbnail.
+	// A hidden page starts no refresh, which begins with the room, and loads no thumbnail.
 	p.Run(`((send) => {
 		Object.defineProperty(document, 'hidden', {value: true, configurable: true});
 		window.sent = 0;
 		window.fetch = (url, init) => {
-			if (/v1\/rooms(\?|$)|thumbnail/.test(url)) sent++;
+			if (/v1\/rooms(\?|$|\/show$)|thumbnail/.test(url)) sent++;
 			return send(url, init);
 		};
 	})(window.fetch)`, nil)

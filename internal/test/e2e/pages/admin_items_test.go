@@ -15,7 +15,7 @@ import (
 func TestE2EAdminRoomItems(t *testing.T) {
 	const room = "/v1/rooms/stage"
 	n := startAdminNode(t, func(c *gateway.Config) { c.DialAllow = []string{"127.0.0.1/32"} })
-	p := openAdmin(t, n.URL()+"/admin#token=owner-key")
+	p := openAdmin(t, n.URL()+"/admin?room=stage#token=owner-key")
 	p.call("POST", "/v1/rooms", `{"name":"stage"}`)
 	key := p.call("POST", room+"/keys", `{"name":"`+hostileText+`"}`)
 	remote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
@@ -23,11 +23,13 @@ func TestE2EAdminRoomItems(t *testing.T) {
 	p.call("PUT", room+"/sources/yard", `{"url":"`+remote.URL+`/whep"}`)
 	p.call("PUT", room+"/destinations/mirror", `{"url":"`+remote.URL+`/whip","enabled":false}`)
 	p.WaitText("[data-items=keys]", "Idle")
-	p.WaitText("[data-items=sources]", "Retrying: unauthorized")
-	p.WaitText("[data-items=destinations]", "Disabled")
+	p.WaitText("[data-items=sources]", "refused the user or password")
+	p.WaitText("[data-items=destinations]", "Off")
 
 	fixture.Room{T: t, Node: fixture.AsNode(n)}.Offer("", "/whip/stage", fmt.Sprint(key["secret"]))
+	p.Click(".show-details")
 	p.WaitText(".sessions", "WebRTC")
+	p.Click(".show-overview")
 	p.WaitText("[data-items=keys]", "In use")
 	p.Run(`q('[data-items=keys]').scrollIntoView()`, nil)
 	p.inspect("room-items")

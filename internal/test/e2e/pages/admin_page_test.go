@@ -77,9 +77,21 @@ func (p adminPage) checkRoom(name, want string) {
 	}
 }
 
+// choose clicks an item of a room's More menu.
+func (p adminPage) choose(room, selector string) {
+	p.Click(fmt.Sprintf(`[data-room=%q] .more-actions`, room))
+	p.Click(fmt.Sprintf(`[data-room=%q] %s`, room, selector))
+}
+
+// openDetails goes from the list to the details of a room.
+func (p adminPage) openDetails(room string) {
+	p.Click(fmt.Sprintf(`[data-room=%q] .open-room`, room))
+	p.Click(".show-details")
+}
+
 // edit opens a room's settings.
 func (p adminPage) edit(room string) {
-	p.Click(fmt.Sprintf(`[data-room=%q] .access`, room))
+	p.choose(room, ".access")
 	p.WaitText("#room-title", "Settings of "+room)
 }
 
@@ -122,7 +134,7 @@ func TestE2EAdminTour(t *testing.T) {
 	p.save()
 	p.checkRoom("stage", `{"members":["ann"],"max_viewers":80}`)
 
-	p.Click(".links")
+	p.choose("stage", ".links")
 	p.Until(fmt.Sprintf(`q('#links-dialog [data-path=whip]').value === %q`, n.URL()+"/whip/stage"))
 	p.Click("#links-dialog .primary")
 	p.set("#search", "other")

@@ -256,7 +256,7 @@ func TestE2EAdminLinks(t *testing.T) {
 	p.call("POST", "/v1/rooms", `{"name":"show","public":true,"hls":true}`)
 	p.call("POST", "/v1/rooms", `{"name":"team-meeting","password":"open sesame"}`)
 	p.call("POST", "/v1/rooms/show/invites", `{"name":"`+hostileText+`"}`)
-	p.Click("[data-room=show] .links")
+	p.choose("show", ".links")
 	p.WaitText("#links-watch-note", "Anyone can watch.")
 	p.Until(fmt.Sprintf(`q('#links-dialog [data-path=play]').value === %q`, tunnel+"/play/show"))
 	p.set("#links-base", n.URL()+"/")
@@ -284,6 +284,7 @@ func TestE2EAdminLinks(t *testing.T) {
 	p.Click(".invites .primary")
 	p.Until(fmt.Sprintf(`q('.invites [name=meet]')?.value.startsWith(%q)`, links["meet"]+"#invite="))
 	p.Type(keyEscape)
+	p.openDetails("show")
 	p.WaitText(".sessions .name", hostileText)
 	p.inspect("rooms")
 	p.Visit(links["play"])
@@ -335,4 +336,25 @@ func TestE2EAdminByKeyboard(t *testing.T) {
 	p.WaitText("#ask-title", "This page needs a token.")
 	p.NavigateBy(`history.back()`)
 	p.Until(`location.search === '?view=nodes' && sessionStorage.length === 0 && !q('#ask').hidden && !q('.node')`)
+}
+
+func TestE2EAdminStaysSignedIn(t *testing.T) {
+	url := startAdminNode(t).URL() + "/admin"
+	s := harness.KeyedShow{Browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}
+	first := s.Open(url)
+	first.Click("#stay")
+	first.SubmitToken("wrong-key")
+	first.WaitText("#ask-problem", "Wrong key. The admin key is in admin.txt")
+	first.Until(`localStorage.length === 0`)
+	first.SubmitToken("owner-key")
+	first.Until(`localStorage.length === 1 && sessionStorage.length === 0`)
+
+	second := s.Open(url)
+	second.WaitText("#state", "Connected")
+	second.Run(`void (new BroadcastChannel('test').onmessage = () => q('#sign-out').click())`, nil)
+	first.NavigateBy(`new BroadcastChannel('test').postMessage('')`)
+	first.WaitText("#ask-title", "This page needs a token.")
+	first.SubmitToken("owner-key")
+	first.WaitText("#state", "Connected")
+	first.Until(`localStorage.length === 0`)
 }

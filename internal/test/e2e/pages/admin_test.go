@@ -26,6 +26,7 @@ func TestE2EAdmin(t *testing.T) {
 	near := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: l.Srv})
 	admin := near.Open(l.Node.URL+"/admin", gatewaytest.PageOptions{})
 	waitTrue(t, admin, "both rooms are live", `document.querySelectorAll('.admin-room .room-head .pill.live[data-tone=live]').length === 2`)
+	admin.Navigate(`location.search = '?room=demo&tab=details'`)
 	waitTrue(t, admin, "the viewer is healthy", `line('demo', 'watches')?.querySelector('.pill.state').innerText === 'Live'`)
 	admin.Screenshot("admin-well")
 
@@ -35,12 +36,15 @@ func TestE2EAdmin(t *testing.T) {
 	waitTrue(t, admin, "the advice is shown", `line('demo', 'watches').querySelector('.why').innerText.includes('Packet loss is high') && line('demo', 'watches').querySelector('.more').href.endsWith('/problems/poor-link')`)
 	admin.Screenshot("admin-poor-link")
 
+	admin.Navigate(`location.search = '?room=studio&tab=details'`)
 	clickElement(t, admin, `room('studio').querySelector('.publications .audio')`)
 	waitTrue(t, admin, "the audio is muted", `room('studio').querySelector('.publications .audio').matches('[data-on=true]:not([aria-pressed])')`)
 	if p := publicationsOf(t, l.Srv.Client(), l.Node.URL, "studio"); len(p) != 1 || !p[0].Muted.Audio || p[0].Muted.Video {
 		t.Errorf("the publications of studio are %+v, want one with muted audio", p)
 	}
 
+	admin.Navigate(`location.search = '?room=demo&tab=details'`)
+	waitTrue(t, admin, "the viewer is listed", `line('demo', 'watches')`)
 	before := viewerSessionID(t, admin)
 	clickElement(t, admin, `line('demo', 'watches').querySelector('.kick')`)
 	waitTrue(t, admin, "the page asks for confirmation", `document.getElementById('sure').open`)

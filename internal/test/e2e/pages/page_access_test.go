@@ -108,7 +108,7 @@ func TestE2EInviteLink(t *testing.T) {
 
 func TestE2EViewOnlyGuest(t *testing.T) {
 	s := startKeyedShow(t)
-	p := s.Open(s.URL + "/admin#token=admin-key")
+	p := s.Open(s.URL + "/admin?room=show&tab=details#token=admin-key")
 	p.Click(".access")
 	p.Click("#room-view-only")
 	p.Click("#room-save")
@@ -158,7 +158,7 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 
 func TestE2EAdminGrants(t *testing.T) {
 	s := startKeyedShow(t)
-	p := s.Open(s.URL + "/admin#token=admin-key")
+	p := s.Open(s.URL + "/admin?room=show&tab=details#token=admin-key")
 	p.WaitText(".sessions .name", "Studio")
 	p.WaitText(".publications .identity", "Studio")
 	p.WaitText(".missing-grants", "Kick need “moderate”")
@@ -170,14 +170,14 @@ func TestE2EAdminGrants(t *testing.T) {
 	p.SaveScreenshot("admin-grants")
 
 	// Watch and Meet reuse the token of the tab.
-	p.Visit(s.URL + "/admin#token=owner-key")
+	p.Visit(s.URL + "/admin?room=show&tab=details#token=owner-key")
 	p.Until(`q('.kick')?.disabled === false && q('.missing-grants').hidden`)
 	p.NavigateBy(`q('.watch').click()`)
 	p.Until(harness.IsPlaying)
 	p.Visit(s.URL + "/meet/show?name=Ada&auto=1&video=none&audio=0")
 	p.WaitText("#state", "In the call")
 
-	p.Visit(s.URL + "/admin#token=admin-key")
+	p.Visit(s.URL + "/admin?room=show&tab=details#token=admin-key")
 	p.Click(".access")
 	p.WaitText("#embed-note", "make the room public")
 	p.Click("#room-public")
@@ -196,10 +196,12 @@ func TestE2EAdminGrants(t *testing.T) {
 		t.Errorf("got %+v, want members ann and ben, proved by token", room)
 	}
 
+	p.Click(".back")
 	p.Click("#new-room")
 	p.Fill("#room-name", "stage")
 	p.SaveScreenshot("admin-new-room")
 	p.Click("#room-save")
+	p.Click("[data-room=stage] .more-actions")
 	p.Click("[data-room=stage] .invite")
 	link := p.CreateInvite("publish")
 	p.Until(`!q('[name=play]') && !q('[name=embed]')`) // an audience must not get this secret

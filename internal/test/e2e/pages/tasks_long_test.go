@@ -4,7 +4,6 @@ package pages_test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/test/camera"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
@@ -75,8 +73,8 @@ func TestE2EFirstBroadcast(t *testing.T) {
 	t.Cleanup(site.Close)
 	viewer := harness.Page{Page: browser.Open(site.URL, gatewaytest.PageOptions{Private: true})}
 	viewer.Until(`q('sluice-player').shadowRoot?.querySelector('video').getVideoPlaybackQuality().totalVideoFrames > 10`)
-	p.Click("#ready-done")
 	p.WaitText(".admin-room .facts", "1 viewer")
+	p.Click("#ready-done")
 	p.Until(`!q('[data-copy]') && !q('#ready-publish').href`)
 	p.checkClean()
 }
@@ -104,28 +102,6 @@ func TestE2EAdminStreamKeys(t *testing.T) {
 	p.checkClean()
 }
 
-func TestE2EAdminAddsACamera(t *testing.T) {
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cam := camera.Start(t, l, camera.Config{})
-	p := openAdmin(t, startAdminNode(t, fixture.WithDialLoopback).URL()+"/admin?new=camera#token=owner-key")
-	p.set("#task-name", "yard")
-	p.set("#task-title", hostileText)
-	p.set("#task-url", strings.Replace(cam.URL, "rtsp", "ftp", 1))
-	p.Click("#task-create")
-	p.WaitText("#task-problem", "scheme")
-	p.set("#task-url", cam.URL) // the failed attempt has left the name free
-	p.Click("#task-create")
-	p.WaitText("#ready-state", "Live")
-	p.checkRoom("yard", `{"public":false,"guests":["subscribe"]}`)
-	if link := p.shown("play"); !strings.Contains(link, "/play/yard#invite=") {
-		t.Errorf("got the link %q, want one with an invite", link)
-	}
-	p.inspect("camera-ready")
-}
-
 func TestE2EAdminCreatesAWebinar(t *testing.T) {
 	n := fixture.AsNode(startAdminNode(t))
 	p := openAdmin(t, n.URL()+"/admin?new=meeting#token=owner-key")
@@ -140,4 +116,8 @@ func TestE2EAdminCreatesAWebinar(t *testing.T) {
 	}
 	p.checkRoom("cafe-q-a", `{"public":false,"member_proof":"token"}`)
 	p.inspect("meeting-ready")
+	p.Click("#ready-done")
+	p.WaitText(".attendance", "Nobody")
+	p.Until(`q('.join').checkVisibility() && !q('.room-page .picture').checkVisibility()`)
+	p.audit("meeting")
 }

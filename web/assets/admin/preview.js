@@ -1,0 +1,44 @@
+/**
+ * The live picture on a room's page and in the camera dialog. The node counts it as a viewer.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { createElement, setText, show } from '../shared/ui.js';
+
+/** Preview shows either a muted player or a message. It stops when its element leaves the document. */
+export class Preview {
+  #page;
+  #element;
+  #message = createElement('p');
+  #player = document.createElement('sluice-player');
+
+  /** @param {import('./admin.js').Page} page @param {HTMLElement} element */
+  constructor(page, element) {
+    this.#page = page;
+    this.#element = element;
+    for (const [name, value] of Object.entries({ server: page.base, mode: 'webrtc', muted: '' })) this.#player.setAttribute(name, value);
+    element.append(this.#message);
+  }
+
+  /** @param {API.Room} room @param {string[] | undefined} grants the token's, in that room @param {string} [publication] */
+  play(room, grants, publication = '') {
+    const canSubscribe = grants?.includes('subscribe') ?? true;
+    if (!canSubscribe && !room.public) {
+      this.stop('The picture needs a token with the “subscribe” grant.');
+      return;
+    }
+    this.#player.setAttribute('publication', publication);
+    if (this.#player.parentNode) return;
+    this.#player.setAttribute('room', room.name);
+    Object.assign(this.#player, { token: canSubscribe ? this.#page.credentials.token : '' });
+    show(this.#message, false);
+    this.#element.append(this.#player);
+    import('../client/player.js').catch(() => this.stop('The player could not be loaded. Reload the page.'));
+  }
+
+  stop(message = '') {
+    this.#player.remove();
+    setText(this.#message, message);
+    show(this.#message, true);
+  }
+}

@@ -1,0 +1,147 @@
+/**
+ * The searchable list of rooms on /admin.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { RoomHead } from './roomhead.js';
+import { loadStatus } from './roomstatus.js';
+import { showText, unreachableText } from './widgets.js';
+import { $, $input, NAME, createElement, parseLocation, setText, show, writeRows } from '../shared/ui.js';
+
+const STATUS_MS = 5000;
+/** The list shows this many rooms at first, and this many more on request. */
+const PAGE_SIZE = 100;
+/** @type {API.Listing<API.Room>} */
+const NO_ROOMS = { items: [], more: false, unreachable: [] };
+
+const currentSearch = () => parseLocation('').query.get('search') ?? '';
+
+/**
+ * @typedef {object} Row
+ * @property {HTMLElement} element
+ * @property {RoomHead} head
+ * @property {API.Room} room
+ * @property {number} nextStatusAt
+ * @property {import('./roomstatus.js').RoomStatus} [status]
+ * @property {string[]} [grants] until they are known, the row uses those that the token has in any room
+ */
+
+/** RoomList lists the rooms. The URL holds its search, so that it can be linked. */
+export class RoomList {
+  #page;
+  #actionsFor;
+  #shown = PAGE_SIZE;
+  /** @type {Map<string, Row>} */
+  #rows = new Map();
+  #loading = false;
+
+  /** @param {import('./admin.js').Page} page @param {(room: string) => import('./roomactions.js').Actions} actionsFor */
+  constructor(page, actionsFor) {
+    this.#page = page;
+    this.#actionsFor = actionsFor;
+    $('search').addEventListener('input', () => this.#search($input('search').value.trim()));
+    $('more-rooms').addEventListener('click', () => {
+      this.#shown += PAGE_SIZE;
+      page.refresh();
+    });
+  }
+
+  async refresh() {
+    const search = currentSearch();
+    if ($input('search').value.trim() !== search) $input('search').value = search;
+    // Text that no name can contain needs no request. Unlike a name, a part of one may begin with a dot.
+    const possible = search === '' || NAME.test(search.replace(/^\./, '_'));
+    const list = possible ? await this.#page.api.rooms(search, this.#shown) : NO_ROOMS;
+    if (search !== currentSearch()) return; // another refresh follows
+    // An older node of the cluster ignores the search.
+    const rooms = list.items.filter((room) => room.name.toLowerCase().includes(search.toLowerCase()));
+    this.#drawRooms(rooms.slice(0, this.#shown));
+    drawFigures(rooms, list.more);
+    setText($('rooms-title'), search ? 'Matching rooms' : 'All rooms');
+    const none = search ? `No room has “${search}” in its name.` : 'There are no rooms. Start with a broadcast, a meeting or a camera.';
+    showText($('empty'), rooms.length ? '' : none);
+    showText($('rooms-unreachable'), unreachableText(list.unreachable, 'rooms and sessions'));
+    show($('more-rooms'), list.more || rooms.length > this.#shown);
+    requestAnimationFrame(() => this.#loadStatuses()); // by then the view is visible
+  }
+
+  clear() {
+    this.#drawRooms([]);
+  }
+
+  /** @param {string} name */
+  async reveal(name) {
+    if (!this.#rows.has(name)) await this.#search(name); // it is beyond the shown rooms, or does not match
+    this.#rows.get(name)?.element.scrollIntoView({ block: 'nearest' });
+  }
+
+  /** @param {string} text */
+  #search(text) {
+    const url = new URL(location.href);
+    if (text) url.searchParams.set('search', text);
+    else url.searchParams.delete('search');
+    history.replaceState(null, '', url);
+    this.#shown = PAGE_SIZE;
+    return this.#page.refresh();
+  }
+
+  /** @param {API.Room[]} rooms */
+  #drawRooms(rooms) {
+    const names = new Set(rooms.map((room) => room.name));
+    for (const [name, row] of this.#rows) {
+      if (names.has(name)) continue;
+      row.element.remove();
+      this.#rows.delete(name);
+    }
+    const list = $('rooms');
+    rooms.forEach((room, i) => {
+      const row = this.#rows.get(room.name) ?? this.#addRow(room);
+      row.room = room;
+      row.head.draw(room, row.status, row.grants ?? this.#page.me?.grants);
+      if (list.children[i] !== row.element) list.insertBefore(row.element, list.children[i] ?? null);
+    });
+  }
+
+  /** @param {API.Room} room @returns {Row} */
+  #addRow(room) {
+    const head = new RoomHead(this.#page, room.name, this.#actionsFor(room.name), 'row');
+    const row = { element: createElement('li', 'admin-room'), head, room, nextStatusAt: 0 };
+    row.element.dataset.room = room.name;
+    row.element.append(head.element);
+    this.#rows.set(room.name, row);
+    return row;
+  }
+
+  /** Updates the rows on or just below the screen, one at a time, because each takes several requests. */
+  async #loadStatuses() {
+    if (this.#loading) return;
+    this.#loading = true;
+    const { api } = this.#page;
+    for (const [name, row] of this.#rows) {
+      const { top, bottom } = row.element.getBoundingClientRect();
+      if (document.hidden || bottom <= 0 || top > 1.5 * innerHeight || performance.now() < row.nextStatusAt) continue;
+      row.nextStatusAt = performance.now() + STATUS_MS;
+      try {
+        [row.status, row.grants] = await Promise.all([loadStatus(api, name), api.grants(name)]);
+      } catch {
+        break; // the next refresh reports a room that has ended, a refused token or a node that is down
+      }
+      row.head.draw(row.room, row.status, row.grants);
+      row.head.recordButton.refresh();
+      if (row.status.sources.length > 0) show($('open-wall'), true);
+    }
+    this.#loading = false;
+  }
+}
+
+/** @param {API.Room[]} rooms @param {boolean} more whether there are further rooms, which the totals lack */
+function drawFigures(rooms, more) {
+  /** @param {(room: API.Room) => number} of */
+  const sum = (of) => `${rooms.reduce((n, room) => n + of(room), 0)}${more ? '+' : ''}`;
+  writeRows($('room-figures'), [
+    ['Rooms', sum(() => 1)],
+    ['On air', sum((room) => Number(room.live))],
+    ['Publications', sum((room) => room.publications)],
+    ['Viewers', sum((room) => room.audience ?? room.viewers)],
+  ]);
+}
