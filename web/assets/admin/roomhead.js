@@ -79,7 +79,8 @@ export class RoomHead {
     show(child('.join'), kind === 'meeting');
     show(child('.meet'), kind === 'broadcast');
     show(child('.new-key'), kind !== 'camera' && !room.e2ee);
-    for (const selector of ['.add-camera', '.restream']) show(child(selector), !room.e2ee);
+    show(child('.restream'), !room.e2ee);
+    show(child('.add-camera'), !room.e2ee && !this.#isRow);
     const problemCount = status?.sessions.filter((s) => s.cause).length ?? 0;
     show(child('.trouble'), problemCount > 0);
     setText(child('.trouble .text'), `${problemCount} with problems`);

@@ -5,7 +5,7 @@
 /** @import * as API from '../../types/api.js' */
 import { destinationLabel } from './platforms.js';
 import { faultDetail, faultText, remoteState } from './remotestate.js';
-import { sourceLabel } from './roomstatus.js';
+import { refusalText, sourceLabel } from './roomstatus.js';
 import { showText, timeText } from './widgets.js';
 import { cloneTemplate, find, setText, show } from '../shared/ui.js';
 import { KeyedList, drawPill, onClick } from '../shared/widgets.js';
@@ -49,7 +49,7 @@ export class RoomItems {
     show(this.#section('sources'), sources.length > 0);
     show(this.#section('destinations'), destinations.length > 0 || kind !== 'meeting');
     show(this.#section('keys'), keys.length > 0 || kind === 'broadcast' || Boolean(refusal));
-    showText(find(this.#element, '.refusal'), refusal ? `An encoder was refused on ${timeText(refusal.time)} (${refusal.protocol.toUpperCase()}). ${refusal.detail}` : '');
+    showText(find(this.#element, '.refusal'), refusal ? `An encoder was refused on ${timeText(refusal.time)} (${refusal.protocol.toUpperCase()}). ${refusalText(refusal)}` : '');
   }
 
   /** @param {string} name */

@@ -41,12 +41,15 @@ export function kindOf(room, { sources, keys }) {
 /** @param {API.Room} room @param {API.Remote} source */
 export const sourceLabel = (room, source) => (source.name === 'main' ? room.title || room.name : source.name);
 
+/** The node's advice on a wrong key is written for the encoder's user. @param {API.Refusal} refusal */
+export const refusalText = ({ problem, detail }) => (problem === 'invalid-token' ? 'Its stream key is wrong or was deleted.' : detail);
+
 /** Returns one line for each fault that the room's owner can correct. @param {API.Room} room @param {RoomStatus} status */
 export function faultsOf(room, { sources, destinations, refusal }) {
   const faults = [
     ...sources.filter((s) => s.cause).map((s) => (sources.length > 1 ? `${sourceLabel(room, s)}: ${faultText(s)}` : faultText(s))),
     ...destinations.filter((d) => d.cause).map((d) => `${destinationLabel(d)}: ${faultText(d)}`),
   ];
-  if (refusal && !room.live && Date.now() - Date.parse(refusal.time) < REFUSAL_MS) faults.push(`An encoder was refused. ${refusal.detail}`);
+  if (refusal && !room.live && Date.now() - Date.parse(refusal.time) < REFUSAL_MS) faults.push(`An encoder was refused. ${refusalText(refusal)}`);
   return faults;
 }
