@@ -169,7 +169,7 @@ async function problem(m) {
   equal('H264 has a plug-in', missing('H264').next.includes('OpenH264'), true);
   equal('a codec that the browser has is not called missing', [missing('VP8').detail, missing('VP8').next], ['', m.OTHER_CODEC]);
   equal('Firefox is mentioned for loopback alone', [['127.0.0.1 UDP 1', '::1 TCP 1'], ['127.0.0.1 UDP 1', '192.0.2.1 UDP 1'], []]
-    .map((addresses) => m.noticeForLoss('unreachable', addresses).next.includes('--media 0.0.0.0:8189')), [true, false, false]);
+    .map((addresses) => m.noticeForLoss('unreachable', addresses).next.includes('--media 0.0.0.0:1,')), [true, false, false]);
   const advice = { title: 'The video has B-frames.', next: 'Switch them off.', type: '/problems/b-frames' };
   equal('advice becomes a notice', m.noticeForStatus({ state: 'live', cause: 'b-frames', advice }), { title: advice.title, detail: '', next: advice.next });
   equal('no notice without valid advice', [null, undefined, 'text', {}, { advice: null }, { advice: { title: 1 } }].map((status) => m.noticeForStatus(fromWire(status))), Array(6).fill(null));

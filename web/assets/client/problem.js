@@ -267,7 +267,7 @@ export function noticeForLoss(cause, addresses) {
           ? `The gateway answered, but nothing comes back from ${addresses.join(', ')}.`
           : 'The gateway answered without an address for media.',
         next: addresses.length > 0 && addresses.every((address) => /^(127\.|::1 )/.test(address))
-          ? 'Firefox and other machines cannot use a loopback address. Start the gateway with --media 0.0.0.0:8189, which opens the media port to the network.'
+          ? `Firefox and other machines cannot use a loopback address. Start the gateway with --media 0.0.0.0:${addresses[0]?.split(' ').at(-1)}, which opens the media port to the network.`
           : 'A firewall may block it: try another network, or ask the operator to run “sluice doctor”.',
       };
     case 'encryption':
