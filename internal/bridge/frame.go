@@ -75,8 +75,8 @@ type Diagnoser interface {
 
 // Batcher is implemented by a Reader that can save wake-ups by returning its frames late.
 type Batcher interface {
-	// Batch lets frames wait until d has passed. It is called after Read, by the same goroutine.
-	Batch(d time.Duration)
+	// Batch lets frames wait until the time that it returns. It is called after Read, by the same goroutine.
+	Batch() (until time.Time)
 }
 
 // Explainer is implemented by a Reader that can tell its peer why the stream ends.

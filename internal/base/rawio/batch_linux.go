@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// batchSize is well below the smallest receive window, so that waiting never slows the peer.
-const batchSize = 32 << 10
+// batchSize is below the initial receive window of 64 KiB, so that waiting never slows the peer.
+const batchSize = 48 << 10
 
 // Batcher returns a function for one goroutine. For the duration that it is given, a read of c that
 // has to wait wakes only for batchSize bytes, the end of the stream or its deadline.

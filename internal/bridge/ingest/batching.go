@@ -6,10 +6,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
-// batchInterval is how long the frames of an unwatched stream may wait in the kernel. The start of
-// its first viewer's sound can be that much later.
-const batchInterval = 50 * time.Millisecond
-
 // batchUnwatched returns a write that also lets a reader that can do so read in batches, while
 // nothing takes the frames. Waking for each frame would be most of the cost of such a stream.
 func batchUnwatched(reader bridge.Reader, isUnwatched func() bool, write func(bridge.Frame)) func(bridge.Frame) {
@@ -23,8 +19,7 @@ func batchUnwatched(reader bridge.Reader, isUnwatched func() bool, write func(br
 		switch now := time.Now(); {
 		case now.Before(next):
 		case isUnwatched():
-			next = align(now.Add(batchInterval), batchInterval)
-			r.Batch(next.Sub(now))
+			next = r.Batch()
 		default:
 			next = now.Add(demandInterval)
 		}
@@ -50,10 +45,4 @@ func (m *media) isUnwatched() bool {
 		}
 	}
 	return true
-}
-
-// align rounds a time down to a step that divides a second, so that all streams share wake-ups.
-// Unlike Truncate, it keeps the monotonic clock.
-func align(t time.Time, step time.Duration) time.Time {
-	return t.Add(-time.Duration(t.Nanosecond()) % step)
 }

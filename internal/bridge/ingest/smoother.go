@@ -77,7 +77,7 @@ func (s *smoother) write(f bridge.Frame) {
 		hold = 0
 	}
 	s.account.Add(int64(len(f.Data)))
-	queue <- heldFrame{f, align(now.Add(min(hold, maxHold)), dueStep)}
+	queue <- heldFrame{f, bridge.Align(now.Add(min(hold, maxHold)), dueStep)}
 	for s.held.Load() > maxHeldBytes {
 		<-s.written
 	}

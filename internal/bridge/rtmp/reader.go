@@ -60,8 +60,15 @@ func (r *reader) Announced() bridge.Tracks {
 	return bridge.Tracks{Audio: r.audio.format != nil || r.namedAudio, Video: r.video.format != nil}
 }
 
+// batchInterval is how much later the sound of an unwatched stream's first viewer can start.
+const batchInterval = 100 * time.Millisecond
+
 // Batch implements bridge.Batcher.
-func (r *reader) Batch(d time.Duration) { r.batch(d) }
+func (r *reader) Batch() time.Time {
+	until := bridge.Align(time.Now().Add(batchInterval), batchInterval)
+	r.batch(time.Until(until))
+	return until
+}
 
 // Explain implements bridge.Explainer.
 func (r *reader) Explain(text string) {

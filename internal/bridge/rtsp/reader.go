@@ -22,6 +22,8 @@ const (
 	// videoTimeout is how long audio is dropped while the first keyframe is awaited. Clients of
 	// HLS and RTSP would take the stream for audio alone. They wait 8 s for a source.
 	videoTimeout = 7 * time.Second
+	// batchInterval is short enough for the synchronizer; see needsExactArrivals.
+	batchInterval = 2 * minDrift
 	// packetOverhead makes empty packets count towards the size of a frame.
 	packetOverhead = 32
 )
@@ -88,10 +90,12 @@ func (r *reader) Announced() bridge.Tracks {
 func (r *reader) LacksKeyframe() bool { return r.lacksKeyframe.Load() }
 
 // Batch implements bridge.Batcher.
-func (r *reader) Batch(d time.Duration) {
+func (r *reader) Batch() time.Time {
+	until := bridge.Align(time.Now().Add(batchInterval), batchInterval)
 	if r.udp == nil && !r.clocks.needsExactArrivals() {
-		r.batch(d)
+		r.batch(time.Until(until))
 	}
+	return until
 }
 
 // Meter implements bridge.Metered.
