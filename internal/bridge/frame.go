@@ -44,7 +44,8 @@ type Frame struct {
 	Key bool
 	// Announced is what an Announcer has reported at this frame. A Reader need not set it.
 	Announced Tracks
-	// Data is laid out as in frames.Frame. AAC has no ADTS header. Nobody modifies or reuses it.
+	// Data is laid out as in frames.Frame. AAC has no ADTS header. Nobody modifies it, and only a
+	// Recycler reuses it.
 	Data []byte
 }
 
@@ -77,6 +78,13 @@ type Diagnoser interface {
 type Batcher interface {
 	// Batch lets frames wait until the time that it returns. It is called after Read, by the same goroutine.
 	Batch() (until time.Time)
+}
+
+// Recycler is implemented by a Reader that can reuse the memory of a frame.
+type Recycler interface {
+	// Recycle says that nothing refers to the Data of the last frame. It is called after Read, by
+	// the same goroutine.
+	Recycle()
 }
 
 // Explainer is implemented by a Reader that can tell its peer why the stream ends.

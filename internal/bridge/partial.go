@@ -13,6 +13,9 @@ type Partial struct {
 	fullSize int
 }
 
+// PartialIn returns an empty Partial that overwrites a buffer.
+func PartialIn(buffer []byte) Partial { return Partial{last: buffer[:0]} }
+
 // Len returns the number of bytes appended.
 func (p *Partial) Len() int { return p.fullSize + len(p.last) }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/placement"
+	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -97,7 +98,12 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 		ended := make(chan session.Cause, 1)
 		copying.Go(func() {
 			defer st.cancel()
-			write := func(f bridge.Frame) { st.write(ctx, f) }
+			recycler, recycles := conn.(bridge.Recycler)
+			write := func(f bridge.Frame) {
+				if kept := st.write(ctx, f); recycles && !kept {
+					recycler.Recycle()
+				}
+			}
 			if st.request.Protocol == bridge.SRT {
 				s := startSmoother(ctx, r.account, write)
 				defer s.close()
@@ -123,7 +129,9 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 	return nil
 }
 
-func (st *stream) write(ctx context.Context, f bridge.Frame) {
+// write reports whether anything may still refer to the frame's data. A session on this node copies
+// H264, whereas a forwarder and a converter queue their frames.
+func (st *stream) write(ctx context.Context, f bridge.Frame) (kept bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.hasVideo = st.hasVideo || f.Format.Video
@@ -137,6 +145,8 @@ func (st *stream) write(ctx context.Context, f bridge.Frame) {
 	if st.current != nil {
 		st.current.write(ctx, f)
 	}
+	_, local := st.current.(*publisher)
+	return !local || st.previous != nil || f.Format.Codec != frames.H264
 }
 
 // open opens a session on the room's owner. The current one, if any, becomes the previous.

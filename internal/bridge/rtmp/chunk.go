@@ -29,6 +29,7 @@ type chunkReader struct {
 	accepted   bool // the peer may send media
 	streams    map[int]*chunkStream
 	unfinished int
+	spare      []byte           // for the next video message that fits; may be nil
 	report     func(change int) // of the bytes allocated for them
 }
 
@@ -53,6 +54,9 @@ func (r *chunkReader) read() (m message, complete bool, err error) {
 			return m, false, err
 		}
 		held, block := s.start.Cap(), bridge.BlockSize
+		if held == 0 && s.kind == typeVideo && s.length <= cap(r.spare) {
+			s.start, r.spare = bridge.PartialIn(r.spare), nil
+		}
 		if !r.accepted { // an announced length alone reserves nothing
 			block = s.start.Len() + len(part.rest)
 		}

@@ -212,3 +212,17 @@ func FuzzResponses(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyARecycledFrameIsOverwritten(t *testing.T) {
+	var sent []message
+	for _, last := range []byte("abc") {
+		sent = append(sent, message{kind: typeVideo, body: append([]byte("\x17\x01\x00\x00\x00\x00\x00\x00\x02\x65"), last)})
+	}
+	_, r := publishing(wire(sent...))
+	first := must(r.Read())
+	r.(bridge.Recycler).Recycle()
+	second, third := must(r.Read()), must(r.Read())
+	if got := string([]byte{first.Data[5], second.Data[5], third.Data[5]}); got != "bbc" {
+		t.Errorf("got %s, want bbc", got)
+	}
+}

@@ -18,7 +18,8 @@ type reader struct {
 	video  videoTrack
 	clock  clock
 
-	namedAudio bool // by the metadata
+	lastBody   []byte // the message of the last frame, unless it is large
+	namedAudio bool   // by the metadata
 
 	aggregate cursor // the remaining tags of an aggregate message
 	offset    uint32 // from their times to the stream's
@@ -26,6 +27,7 @@ type reader struct {
 
 // Read treats a peer that sends messages but no frames as silent.
 func (r *reader) Read() (bridge.Frame, error) {
+	r.lastBody = nil
 	// Frames may still be buffered if this fails for a closed socket.
 	_ = r.conn.socket.SetReadDeadline(time.Now().Add(bridge.SilenceTimeout))
 	for {
@@ -42,6 +44,9 @@ func (r *reader) Read() (bridge.Frame, error) {
 		case len(f.Data) > 0:
 			f.DTS = r.clock.extend(m.time)
 			f.PTS += f.DTS
+			if cap(m.body) <= bufferSize {
+				r.lastBody = m.body
+			}
 			return f, nil
 		}
 	}
@@ -51,9 +56,9 @@ var errFrameSize = malformed("a frame is larger than %d MiB", bridge.MaxFrameSiz
 
 func (r *reader) Close() error { return r.conn.socket.Close() }
 
-// connectionSize is the bytes that a connection holds between frames: its read buffer, and as
-// much again for its chunk streams and the records of TLS.
-const connectionSize = 2 * bufferSize
+// connectionSize is the bytes that a connection holds between frames: its read buffer, a spare one,
+// and as much again for its chunk streams and the records of TLS.
+const connectionSize = 3 * bufferSize
 
 // Announced implements bridge.Announcer, by the sequence headers.
 func (r *reader) Announced() bridge.Tracks {
@@ -68,6 +73,13 @@ func (r *reader) Batch() time.Time {
 	until := bridge.Align(time.Now().Add(batchInterval), batchInterval)
 	r.batch(time.Until(until))
 	return until
+}
+
+// Recycle implements bridge.Recycler.
+func (r *reader) Recycle() {
+	if chunks := &r.conn.chunks; cap(r.lastBody) > cap(chunks.spare) {
+		chunks.spare = r.lastBody
+	}
 }
 
 // Explain implements bridge.Explainer.
