@@ -163,7 +163,7 @@ func (s *Service) check(ctx context.Context, r record) (record, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if _, err := s.cfg.Dialer.Resolve(ctx, address); errors.Is(err, bridge.ErrAddress) {
-		return r, addressProblem(u.Hostname(), err)
+		return r, addressProblem(u.Scheme, address, err)
 	}
 	r.Target = u.Scheme + "://" + address
 	return r, nil
@@ -172,7 +172,7 @@ func (s *Service) check(ctx context.Context, r record) (record, error) {
 func (s *Service) room(name string) (cluster.Room, error) {
 	room, created := s.cfg.Node.Registry.Room(name)
 	if !created {
-		return room, problem.Newf("room-not-found", "Sources and destinations need a created room. Create it with POST /v1/rooms, or PATCH it if it is live.")
+		return room, problem.Newf("room-not-found", "Sources and destinations need a created room. Create it with sluice rooms create, or POST /v1/rooms, or PATCH it if it is live.")
 	}
 	return room, nil
 }

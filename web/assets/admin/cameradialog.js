@@ -93,7 +93,6 @@ export class CameraDialog {
     setText($('camera-heading'), heading);
     $input('camera-url').required = !stored;
     $input('camera-url').placeholder = stored ? `Unchanged: ${stored.source.target}` : 'rtsp://192.168.1.20/stream1';
-    $input('camera-password').placeholder = stored ? 'Unchanged' : '';
     $input('camera-on-demand').checked = Boolean(stored?.source.on_demand);
     setText($('camera-url-help'), stored ? 'To change the address or the user, enter both.' : 'The RTSP URL from the camera’s manual, or a WHEP URL with its token as the password.');
     $select('camera-access').options[0].disabled = !secured;
@@ -161,10 +160,15 @@ export class CameraDialog {
   #draw(phase) {
     if (!this.#draft) return;
     this.#phase = phase;
-    const { isNew, stored } = this.#draft;
+    const { isNew, stored, removedSecret } = this.#draft;
     const connected = phase === 'connected';
     $input('camera-user').disabled = !isNew && $input('camera-url').value === '';
     $input('camera-user').placeholder = $input('camera-user').disabled ? 'Unchanged' : '';
+    const hasUser = $input('camera-user').value.trim() !== '';
+    const keepsSecret = !isNew && !removedSecret && (hasUser || /^(https?:|$)/i.test($input('camera-url').value));
+    $input('camera-password').placeholder = keepsSecret ? 'Unchanged' : '';
+    $input('camera-password').required = !isNew && removedSecret && hasUser;
+    show($('camera-shared'), $select('camera-room').value !== '');
     for (const id of ['camera-names', 'camera-place']) {
       $(id, HTMLFieldSetElement).disabled = stored !== null;
       show($(id), isNew);

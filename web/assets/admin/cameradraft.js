@@ -19,6 +19,7 @@ export class CameraDraft {
     this.#creator = new RoomCreator(page);
     this.stored = stored;
     this.isNew = stored === null;
+    this.removedSecret = false;
   }
 
   /** @param {FormData} input */
@@ -31,6 +32,7 @@ export class CameraDraft {
       const hasNoUser = /^rtsp/i.test(settings.url) && !text('user');
       if (this.isNew || hasNoUser) change.secret ??= null;
       await this.change(change);
+      if (change.secret !== undefined) this.removedSecret = change.secret === null;
     } else if (text('room')) {
       const room = await this.#api.makePermanent(text('room'));
       const taken = await Promise.all([this.#api.remotes(room.name, 'sources'), this.#api.publications(room.name)]);

@@ -14,7 +14,7 @@ const SOURCE_FAULTS = {
 
 /** @type {Record<string, string>} */
 const DESTINATION_FAULTS = {
-  unauthorized: 'The server refused the stream key.',
+  unauthorized: 'The server refused the stream key. Correct it with Edit.',
   unreachable: 'The server does not respond.',
   refused: 'The server refused the stream. Check the stream key.',
   'closed-by-peer': 'The server closed the connection. Check the stream key.',
@@ -33,7 +33,7 @@ const asSentence = (text) => capitalize(text).replace(/[a-z)]$/, '$&.');
 /** @param {API.Remote} remote @returns {string | undefined} the page's own words for a common fault */
 function commonFault(remote) {
   if (remote.seen_fingerprint) return `The ${isSource(remote) ? 'camera' : 'server'}’s certificate is not trusted.`;
-  if (isSource(remote) && remote.cause === 'refused' && /\b404\b/.test(remote.detail ?? '')) return 'The camera has no stream at this path.';
+  if (isSource(remote) && remote.cause === 'refused' && /\b404\b/.test(remote.detail ?? '')) return 'The camera has no stream at this path. Look up its RTSP URL in its manual.';
   return (isSource(remote) ? SOURCE_FAULTS : DESTINATION_FAULTS)[remote.cause ?? ''];
 }
 

@@ -114,7 +114,7 @@ export class RoomPage {
     setText(this.#child('.sharing .name'), isMeeting ? 'Call link' : 'Player link');
     find(this.element, '.sharing input', HTMLInputElement).value = pageLink(this.#shareBase, isMeeting ? 'meet' : 'play', room.name);
     const others = room.protected ? 'the room’s password or an invite link' : 'an invite link';
-    setText(this.#child('.sharing .note'), open ? 'Anyone can open this link.' : `This link does not expire, and works where you are signed in. Other people need ${others}.`);
+    setText(this.#child('.sharing .note'), open ? 'Anyone can open this link.' : `This link does not expire, and works in a browser where you chose “Stay signed in”. Other people need ${others}.`);
     show(this.#child('.share-invite'), !open);
   }
 

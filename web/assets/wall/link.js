@@ -23,12 +23,13 @@ const hasCredentials = () => /[#&](token|invite)[.=]/.test(location.hash);
 
 /**
  * Moves the fragment's credentials to the tab's storage, where they replace those of an earlier link.
+ * A fragment with only invites also stays in the address bar, so that a guest can bookmark the wall.
  * @param {string[]} rooms
  * @returns {{common: Credentials, byRoom: Map<string, Credentials>}}
  */
 export function takeCredentials(rooms) {
   const given = hasCredentials() ? new URLSearchParams(location.hash.slice(1)) : null;
-  if (given) history.replaceState(history.state, '', location.pathname + location.search);
+  if (/[#&]token[.=]/.test(location.hash)) history.replaceState(history.state, '', location.pathname + location.search);
   window.addEventListener('hashchange', () => { if (hasCredentials()) location.reload(); });
   /** @param {string} suffix of the parameters' names */
   const take = (suffix) => {

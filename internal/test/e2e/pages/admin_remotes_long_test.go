@@ -78,6 +78,7 @@ func TestE2EAdminCancelsACamera(t *testing.T) {
 		p.set("#camera-user", "admin")
 		p.set("#camera-password", "p@ss:w/rd")
 		p.Click("#camera-connect")
+		p.Until(fmt.Sprintf(`q('#camera-shared').hidden === %t`, room == ""))
 		p.WaitText("#camera-problem", "no stream at this path")
 		p.Click("#camera-cancel")
 		for path, want := range map[string]string{"/v1/rooms": "yard", "/v1/rooms/yard/sources": ""} {

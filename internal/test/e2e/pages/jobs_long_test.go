@@ -218,6 +218,7 @@ func TestE2ECamerasByMouse(t *testing.T) {
 	u.SaveScreenshot("cameras")
 	guest := harness.Page{Page: u.browser.Open(link, gatewaytest.PageOptions{Private: true})}
 	guest.Until(`[...document.querySelectorAll('.tile video')].filter((video) => video.getVideoPlaybackQuality().totalVideoFrames > 2).length === 4`)
+	guest.Until(fmt.Sprintf(`location.href === %q`, link)) // a bookmark works
 }
 
 // watchBroadcast starts a broadcast with a viewer. The function that it returns requires every

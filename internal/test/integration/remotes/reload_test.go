@@ -26,10 +26,10 @@ func TestDialAllowReloads(t *testing.T) {
 		}
 		n, body := fixture.Node{Node: running}, `{"url":"rtsp://127.0.0.1/a"}`
 		send(t, n, "POST", "/v1/rooms", `{"name":"yard"}`, 201)
-		if got := send(t, n, "PUT", source, body, 422).Body; !strings.Contains(got, `dial-allow: 127.0.0.1`) {
+		if got := send(t, n, "PUT", source, body, 422).Body; !strings.Contains(got, `dial-allow: 127.0.0.1:554`) {
 			t.Errorf("got %s, want the line to add", got)
 		}
-		allow("127.0.0.1")
+		allow("127.0.0.1:554")
 		allow("mistake") // keeps the list
 		send(t, n, "PUT", source, body, 201)
 		await(t, n, source, "live", "")
