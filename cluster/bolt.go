@@ -53,7 +53,7 @@ func withSharedLock(path string, fn func(*os.File) error) error {
 	db, err := tryOpen(path, &bbolt.Options{
 		Timeout: time.Nanosecond, ReadOnly: true,
 		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-			file, err = os.OpenFile(name, flag, mode)
+			file, err = os.OpenFile(name, flag, mode) //nolint:gosec // the path is in the registry's directory
 			return file, err
 		},
 	})
