@@ -339,8 +339,8 @@ func (n *cappedNode) exceedRTSP(t *testing.T) {
 		name, reason string
 		responses    []string
 	}{
-		{"status line", "invalid RTSP message", []string{"RTSP/1.0 200 " + long}},
-		{"header size", "invalid RTSP message", []string{ok + "A: " + long}},
+		{"status line", "an RTSP message is too large", []string{"RTSP/1.0 200 " + long}},
+		{"header size", "an RTSP message is too large", []string{ok + "A: " + long}},
 		{"headers", "invalid RTSP message", []string{ok + strings.Repeat("A: b\r\n", 300)}},
 		{"SDP size", "invalid RTSP message", []string{ok + "\r\n", ok + "Content-Length: 4000000000\r\n\r\n"}},
 		{"frame size", ": a frame exceeds 8 MiB", []string{
