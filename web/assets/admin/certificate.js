@@ -9,7 +9,7 @@ export function confirmCertificate({ target, fingerprint, seen_fingerprint: seen
   const detail = [
     fingerprint ? `The certificate of ${target} has changed since you trusted it.` : `The node cannot verify the certificate of ${target}. Many devices make their own.`,
     `Compare its SHA-256 fingerprint with the one in the device’s settings:\n${seen.toUpperCase().match(/../g)?.join(' ')}`,
-    'Whoever holds this certificate gets the password or stream key.',
+    'The node sends the password or stream key to the server with this certificate.',
   ];
   return confirmHarmless('Trust this certificate?', detail.join('\n\n'), 'Trust');
 }
