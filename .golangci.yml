@@ -109,7 +109,7 @@ linters:
         linters: [thelper]
       - source: sim\.Run\(
         linters: [thelper]
-      - path: ^(recording|internal/base/atomicfile)/
+      - path: ^(recording|internal/base/atomicfile|internal/base/dirlock)/
         # The node generates these file names or gets them from the operator.
         text: G304
         linters: [gosec]

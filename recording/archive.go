@@ -3,10 +3,12 @@ package recording
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/dirlock"
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
@@ -28,7 +30,7 @@ type Archive struct {
 	cancel  context.CancelFunc // stops the background goroutines
 	wg      sync.WaitGroup
 	prune   chan struct{} // capacity 1; wakes the retention goroutine
-	lock    dirLock
+	lock    dirlock.Lock
 	catalog *Catalog
 	table   *entryTable
 	space   *spaceGuard
@@ -43,12 +45,12 @@ func Open(cfg Config) (*Archive, error) {
 	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), table: newEntryTable(cfg.Log)}
 	a.space = &spaceGuard{dir: cfg.Dir, minFree: cfg.MinFree, log: cfg.Log, table: a.table, restartFree: make(map[string]int64)}
 	a.catalog = newCatalog(a)
-	if err := a.lock.acquire(cfg.Dir, cfg.Log); err != nil {
-		return nil, err
+	if err := a.lock.Acquire(cfg.Dir, cfg.Log); err != nil {
+		return nil, fmt.Errorf("recording: %w", err)
 	}
 	l := loader{cfg: &a.cfg, table: a.table}
 	if err := l.load(); err != nil {
-		a.lock.release()
+		a.lock.Release()
 		return nil, err
 	}
 	if err := a.space.checkStartSpace(); err != nil {
@@ -211,5 +213,5 @@ func (a *Archive) Close() {
 	if a.cfg.Store != nil {
 		a.cfg.Store.Close()
 	}
-	a.lock.release()
+	a.lock.Release()
 }

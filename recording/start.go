@@ -123,7 +123,7 @@ func (a *Archive) Refresh(ctx context.Context, room string) {
 // lockDir creates and locks the archive's directory, which may not have existed at Open.
 func (a *Archive) lockDir() error {
 	if os.MkdirAll(a.cfg.Dir, 0o700) == nil { // otherwise prepare reports the cause
-		if err := a.lock.acquire(a.cfg.Dir, a.cfg.Log); err != nil {
+		if err := a.lock.Acquire(a.cfg.Dir, a.cfg.Log); err != nil {
 			return fmt.Errorf("%w: %w", ErrDisk, err)
 		}
 	}

@@ -1,6 +1,6 @@
 //go:build linux || darwin
 
-package recording
+package dirlock
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package recording
+package dirlock
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
 //go:build !linux && !darwin && !windows
 
-package recording
+package dirlock
 
 import "errors"
 
