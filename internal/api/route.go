@@ -40,6 +40,9 @@ type Route struct {
 	// Frequent marks a route that each viewer requests several times a second. Its
 	// successful responses omit the headers that only a CORS preflight needs.
 	Frequent bool
+	// Destructive marks a route without a body that deletes or ends something, although its
+	// method is not DELETE. Like a DELETE, it refuses a malformed query and a body.
+	Destructive bool
 }
 
 // Media types for Route.Accepts.

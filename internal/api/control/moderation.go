@@ -26,7 +26,7 @@ func (h *Moderation) Routes() []api.Route {
 	return []api.Route{
 		{Method: "POST", Path: path + "/mute", Location: h.Locate.RoomOwner, Auth: moderator, Handler: h.mute, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "DELETE", Path: path + "/participants/:participant", Location: h.Locate.RoomOwner, Auth: moderator, Handler: h.remove, Consistency: api.PreferCurrent},
-		{Method: "POST", Path: path + "/end", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Moderate, auth.Admin), Handler: h.end},
+		{Method: "POST", Path: path + "/end", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Moderate, auth.Admin), Handler: h.end, Destructive: true},
 	}
 }
 

@@ -1,0 +1,42 @@
+package api
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/sluicemedia/sluice/internal/base/text"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+)
+
+// isDestructive reports whether a route deletes or ends something. A client's own session is
+// exempt: WHIP and WHEP clients do not repeat a DELETE, so a refusal would leave it running.
+func (r *Route) isDestructive() bool {
+	return r.Destructive || r.Method == http.MethodDelete && !strings.HasPrefix(r.Path, "/s/")
+}
+
+// checkDestructive refuses a malformed query or a body on a destructive route. The handler would
+// see neither, and so delete more than the client meant.
+func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
+	if !route.isDestructive() {
+		return nil
+	}
+	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil {
+		return problem.Newf("query-malformed", "The query is malformed, so nothing was changed. Separate parameters with &, and escape semicolons and percent signs.")
+	}
+	body, err := r.ReadBody(w)
+	if err != nil {
+		return err
+	}
+	if !isEmptyBody(body) {
+		return problem.Newf("json-malformed", "This request takes no body, so nothing was changed. If it has parameters, put them in the query.")
+	}
+	return nil
+}
+
+// isEmptyBody reports whether a body is one that HTTP libraries send in place of none.
+func isEmptyBody(body []byte) bool {
+	content, err := text.Normalize(body)
+	return err == nil && slices.Contains([]string{"", "{}", "null", `""`}, strings.Join(strings.Fields(content), ""))
+}
