@@ -31,6 +31,11 @@ func (p Patch) Apply(e *Endpoint, o *Options) {
 	}
 }
 
+// onlyDisables reports whether the patch sets enabled to false, and nothing else.
+func (p Patch) onlyDisables() bool {
+	return p == Patch{Enabled: jsonbody.Field[bool]{Set: true}}
+}
+
 // Patch changes a source or destination. It does not send a stored secret to another server,
 // where the caller could read it.
 func (s *Service) Patch(ctx context.Context, caller access.Principal, id ID, p Patch) (info Info, err error) {
@@ -55,6 +60,9 @@ func (s *Service) patchOnce(ctx context.Context, caller access.Principal, id ID,
 		return Info{}, id.notFound()
 	}
 	old := decode(id.Kind, item)
+	if p.onlyDisables() {
+		return s.disable(ctx, old)
+	}
 	endpoint, err := s.cfg.Key.open(old)
 	if err != nil && (!p.URL.Set || !p.Secret.Set) {
 		return Info{}, problem.InvalidField("url and secret are needed again, because %v.", err)
@@ -70,4 +78,19 @@ func (s *Service) patchOnce(ctx context.Context, caller access.Principal, id ID,
 	}
 	info, _, err := s.store(ctx, caller, r)
 	return info, err
+}
+
+// disable switches a stored record off. It neither decrypts nor checks the endpoint, so it also
+// works after the address was disallowed or the key was lost.
+func (s *Service) disable(ctx context.Context, r record) (Info, error) {
+	if r.Disabled {
+		return s.describe(r), nil
+	}
+	r.Disabled = true
+	item, err := s.write(ctx, r)
+	if err != nil {
+		return Info{}, err
+	}
+	s.cfg.Reconcile(r.id.Room)
+	return s.describe(decode(r.id.Kind, item)), nil
 }

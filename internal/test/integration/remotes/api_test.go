@@ -121,8 +121,10 @@ func TestSecrets(t *testing.T) {
 			await(t, n, destination, "idle", "secret-key")
 			wantConnections(t, cam, time.Second, 0, accepted)
 		}
+		send(t, n, "PATCH", destination, `{"enabled":false}`, 200) // needs no key, and keeps the secret
 		stop(t, n)
 		n = start("a")
+		send(t, n, "PATCH", destination, `{"enabled":true}`, 200)
 		await(t, n, destination, "live", "")
 		stop(t, n)
 

@@ -35,5 +35,16 @@ func TestDialAllowReloads(t *testing.T) {
 		await(t, n, source, "live", "")
 		allow()
 		send(t, n, "PUT", source+"2", body, 422)
+
+		// Switching a destination off works although its address is no longer allowed.
+		startPlatform(t)
+		allow(platformAddress)
+		send(t, n, "PUT", destination, toPlatform, 201)
+		await(t, n, destination, "live", "")
+		allow()
+		send(t, n, "PATCH", destination, `{"enabled":false,"secret":"other"}`, 422)
+		send(t, n, "PATCH", destination, `{"enabled":false}`, 200)
+		await(t, n, destination, "idle", "")
+		send(t, n, "PATCH", destination, `{"enabled":true}`, 422)
 	})
 }
