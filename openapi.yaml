@@ -16,6 +16,9 @@ info:
     JSON bodies may be UTF-8, UTF-16 or UTF-32, with or without a byte order mark. Invalid characters and unpaired surrogates
     return 400. Besides `application/json`, a JSON body may be sent as `application/x-www-form-urlencoded` (`curl -d`), and under
     `/v1` also as `text/plain` or without a content type.
+
+    Every `DELETE` under `/v1`, and `POST /v1/rooms/{room}/end`, refuses a malformed query or a body with 400, and changes nothing.
+    An empty body or `{}` is accepted.
   version: "1"
   license:
     name: Apache-2.0
@@ -500,11 +503,14 @@ paths:
     delete:
       tags: [hls]
       summary: Erase a room's past
-      description: Requires `record`. Erases everything before `to`, with the piece that contains that time. Any other parameter is refused.
+      description: Requires `record`. Erases everything before `to`, with the piece that contains that time. Any other parameter, a malformed query and a body are refused.
       parameters:
-        - { name: to, in: query, schema: { type: string }, description: "As for GET. Default, and at most: now." }
+        - { name: to, in: query, schema: { type: string }, description: "As for GET: a time without a zone is UTC, and a date includes that day. Default, and at most: now." }
       responses:
-        "204": { description: It is no longer served. }
+        "204":
+          description: It is no longer served.
+          headers:
+            Sluice-Erased-To: { schema: { type: string }, description: "The time that the node used for `to`, in RFC 3339 and UTC." }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /dvr/{room}/index.m3u8:
@@ -2111,6 +2117,7 @@ paths:
           description: The summary. CSV has a row for each item, and none for the totals.
           headers:
             Sluice-Unreachable: { schema: { type: string }, description: "For CSV: the nodes of `unreachable`, separated by commas. Omitted if there are none." }
+            Sluice-Range: { schema: { type: string }, description: "For CSV: the start and end of the range, in RFC 3339 and separated by a slash." }
             Sluice-Truncated: { schema: { type: string, const: "true" }, description: "For CSV: there are more items than `limit`." }
             Content-Disposition: { schema: { type: string }, description: For CSV. }
           content:

@@ -87,6 +87,9 @@ func (c *analyticsCmd) run(ctx context.Context, stdout, stderr io.Writer) error 
 	} else {
 		err = c.writeSummary(stdout, &summary)
 	}
+	if from, to, ok := strings.Cut(header.Get("Sluice-Range"), "/"); ok && err == nil { // CSV has no place for it
+		_, err = fmt.Fprintf(stderr, "From %s to %s\n", from, to)
+	}
 	if err == nil && summary.Truncated && !c.JSON {
 		_, err = io.WriteString(stderr, "There are more rows: raise --limit or shorten the range.\n")
 	}

@@ -14,7 +14,7 @@ func TestAnalyticsAsksANode(t *testing.T) {
 	url := gatewaytest.Start(t).URL()
 	sluice(t, "analytics", "--url", url, "--from", "2030-01-31T18:00:00+01:00", "--to", "2030-01-31", "--by", "hour").
 		expect(t, 0, "From 2030-01-31T17:00:00Z to 2030-02-01T00:00:00Z", "HOUR", "(total)")
-	sluice(t, "analytics", "--url", url, "--from", "7d", "--csv").expect(t, 0, "key,publisher_sessions,", ",drops\n")
+	sluice(t, "analytics", "--url", url, "--from", "7d", "--csv").expect(t, 0, "key,publisher_sessions,", ",drops\n", "From 2", "Z to 2")
 	sluice(t, "analytics", "--url", url, "--json").expect(t, 0, `"viewer_sessions":0`)
 	sluice(t, "analytics", "--url", url, "--from", "soon").expect(t, 1, "from must be a time")
 	sluice(t, "analytics", "--url", url, "--csv", "--json").expect(t, 2, "cannot be used together")

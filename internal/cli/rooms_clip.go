@@ -18,7 +18,7 @@ import (
 // clipCmd holds the flags of `sluice rooms dvr clip`.
 type clipCmd struct {
 	roomArg `embed:""`
-	From    string `required:"" placeholder:"TIME" env:"-" help:"Start of the clip: a time such as 2030-01-31T18:00:00Z, Unix seconds, or an age such as 5m. The clip begins at the keyframe before it."`
+	From    string `required:"" placeholder:"TIME" env:"-" help:"Start of the clip: a time such as 2030-01-31T18:00:00Z, Unix seconds, or an age such as 5m. Without a zone, it is UTC. The clip begins at the keyframe before it."`
 	To      string `required:"" placeholder:"TIME" env:"-" help:"End of the clip, in the same forms, or now."`
 	Output  string `short:"o" placeholder:"FILE" env:"-" help:"File to create. It must not exist. By default, ROOM-TIME.mp4 with the time at which the clip begins."`
 }

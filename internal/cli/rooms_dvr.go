@@ -1,12 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
+	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/printable"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
 // dvrCmd holds the subcommands of `sluice rooms dvr`. The node validates their times.
@@ -17,7 +23,7 @@ type dvrCmd struct {
 	} `cmd:"" aliases:"ls" help:"List the stored spans of a room. A span is a stretch without a break."`
 	Erase struct {
 		roomArg `embed:""`
-		To      *string `placeholder:"TIME" env:"-" help:"Erase what is older than this: a time such as 2030-01-31T18:00:00Z, Unix seconds, or an age such as 5m. By default, now."`
+		To      *string `placeholder:"TIME" env:"-" help:"Erase what is older than this: a time such as 2030-01-31T18:00:00Z, Unix seconds, or an age such as 5m. A date means its start. Without a zone, it is local time or UTC, whichever is earlier. By default, and at most, now."`
 	} `cmd:"" help:"Erase a room's past, such as a rehearsal. Requires the record grant."`
 	Clip clipCmd `cmd:"" help:"Download a part of a room's past as MP4, and print its actual times."`
 }
@@ -36,15 +42,37 @@ func (c *roomsCmd) runDVR(ctx context.Context, name string, stdout, stderr io.Wr
 
 func (c *roomsCmd) erase(ctx context.Context, stdout io.Writer) error {
 	flags := c.DVR.Erase
-	path, message := flags.path("dvr"), "the past of room "+flags.Room+" was erased"
+	path, to := flags.path("dvr"), "now"
 	if flags.To != nil {
 		if *flags.To == "" { // an empty variable must not erase everything
 			return &statusError{statusNotRun, errors.New("--to: the time is empty")}
 		}
-		path += "?" + url.Values{"to": {*flags.To}}.Encode()
-		message += " up to " + *flags.To
+		to = earliestReading(*flags.To, time.Local)
+		path += "?" + url.Values{"to": {to}}.Encode()
 	}
-	return c.remove(ctx, path, stdout, message)
+	_, header, err := c.exchange(ctx, http.MethodDelete, path, nil)
+	if err != nil {
+		return err
+	}
+	to = cmp.Or(header.Get("Sluice-Erased-To"), to) // an older node does not send it
+	return c.printStatus(stdout, "the past of room %s was erased up to %s", printable.String(flags.Room), printable.String(to))
+}
+
+// earliestReading resolves a date or a time without a zone to the earliest time that it can mean,
+// in UTC or in the local zone. It returns other text unchanged, for the node to interpret.
+func earliestReading(text string, local *time.Location) string {
+	utc, err := httpx.ParseTime("to", text, time.Now(), 0)
+	if err != nil || !httpx.LacksZone(text) {
+		return text
+	}
+	readings := []time.Time{utc, time.Date(utc.Year(), utc.Month(), utc.Day(), utc.Hour(), utc.Minute(), utc.Second(), utc.Nanosecond(), local)}
+	// When daylight saving time ends, an hour occurs twice, and time.Date may choose the second.
+	_, previousOffset := utc.AddDate(0, 0, -1).In(local).Zone()
+	first := utc.Add(-time.Duration(previousOffset) * time.Second)
+	if _, offset := first.In(local).Zone(); offset == previousOffset {
+		readings = append(readings, first)
+	}
+	return slices.MinFunc(readings, time.Time.Compare).UTC().Format(time.RFC3339Nano)
 }
 
 // spanView is a span of the API.

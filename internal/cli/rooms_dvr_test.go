@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 	"time"
+	_ "time/tzdata"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
@@ -52,12 +53,37 @@ func TestDVRCommands(t *testing.T) {
 	wantFiles(t, dir, "goal.mp4 show-"+clip.From.UTC().Format("20060102T150405Z")+".mp4")
 
 	rooms("dvr erase show --to=").expect(t, 2, "empty")
-	rooms("dvr erase show --to 30m").expect(t, 0, "erased up to 30m")
+	rooms("dvr erase show --to 30m").expect(t, 0, "erased up to 2", "Z")
+	rooms("dvr erase show --to 2020-01-31T18:00+01:00").expect(t, 0, "erased up to 2020-01-31T17:00:00Z")
+	rooms("dvr erase show --to "+span.From.UTC().Format(time.DateOnly)).expect(t, 0)
 	if got := spans(); len(got) != 2 {
 		t.Errorf("got %+v, want the spans that are newer than --to", got)
 	}
 	rooms("dvr erase show").expect(t, 0, "was erased")
 	if got := spans(); len(got) != 0 {
 		t.Errorf("got %+v, want no span", got)
+	}
+}
+
+func TestEarliestReading(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ zone, text, want string }{
+		{"Europe/Berlin", "2026-12-31 11:30", "2026-12-31T10:30:00Z"},
+		{"Europe/Berlin", "2026-12-31", "2026-12-30T23:00:00Z"},
+		{"Europe/Berlin", "2026-10-25 02:30", "2026-10-25T00:30:00Z"}, // occurs twice
+		{"Europe/Berlin", "2026-10-25 12:00", "2026-10-25T11:00:00Z"},
+		{"America/New_York", "2026-12-31 11:30", "2026-12-31T11:30:00Z"},
+		{"America/New_York", "2026-12-31", "2026-12-31T00:00:00Z"},
+		{"Europe/Berlin", "2026-12-31T11:30z", "2026-12-31T11:30z"},
+		{"Europe/Berlin", "2026-12-31T11:30-03", "2026-12-31T11:30-03"},
+		{"Europe/Berlin", "7d", "7d"},
+	} {
+		zone, err := time.LoadLocation(tc.zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := earliestReading(tc.text, zone); got != tc.want {
+			t.Errorf("%s in %s: got %s, want %s", tc.text, tc.zone, got, tc.want)
+		}
 	}
 }

@@ -38,6 +38,9 @@ func TestParseRange(t *testing.T) {
 		"from=0":                               "1970-01-01T00:00:00Z" + end,
 		"from=0001-01-01T00:00:00Z":            "1970-01-01T00:00:00Z" + end,
 		"from=99999w":                          "1970-01-01T00:00:00Z" + end,
+		"from=5min":                            "2030-01-31T18:15:30Z" + end,
+		"from=4m30s":                           "2030-01-31T18:16:00Z" + end,
+		"from=now-1.5h":                        "2030-01-31T16:50:30Z" + end,
 		"from=7d":                              "2030-01-24T18:20:30Z" + end,
 		"from=-90m&to=now":                     "2030-01-31T16:50:30Z 2030-01-31T18:20:30Z",
 		"from=now-2h&to=1h":                    "2030-01-31T16:20:30Z 2030-01-31T17:20:30Z",
@@ -57,6 +60,8 @@ func TestBadParameters(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]string{
 		"from=yesterday":                "from must be a time",
+		"from=--5m":                     "from must be a time",
+		"from=-0":                       "from must be a time",
 		"from=2030":                     "from must be a time",
 		"from=20300131":                 "from must be a time",
 		"from=1896000000000":            "from must be a time",

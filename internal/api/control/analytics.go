@@ -58,6 +58,7 @@ func writeSummaryCSV(w http.ResponseWriter, result *summary.Result) error {
 	if err := httpx.ChargeBody(w, len(body)); err != nil {
 		return err
 	}
+	w.Header().Set("Sluice-Range", result.From.UTC().Format(time.RFC3339)+"/"+result.To.UTC().Format(time.RFC3339))
 	const layout = "20060102T1504Z"
 	h := w.Header()
 	h.Set("Content-Type", "text/csv; charset=utf-8; header=present")

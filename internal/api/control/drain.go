@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/base/eventstream"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -65,7 +66,7 @@ func (h *Drain) start(w http.ResponseWriter, r *api.Request) error {
 	request := drain.Request{Deadline: h.Drainer.Settings().Deadline, Kick: body.Publishers == "kick"}
 	if body.Deadline != "" {
 		var err error
-		request.Deadline, err = time.ParseDuration(body.Deadline)
+		request.Deadline, err = flagvalue.Duration(body.Deadline)
 		if err != nil || request.Deadline < 0 {
 			return problem.InvalidField("deadline must be a duration such as 300s or 5m.")
 		}

@@ -1,6 +1,7 @@
 package flagvalue
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -47,6 +48,9 @@ func decimal(value string) (float64, error) {
 	return strconv.ParseFloat(decimalComma.ReplaceAllString(value, "$1.$2"), 64)
 }
 
+// ErrTooLong is the error of Duration for about 146 years or more.
+var ErrTooLong = errors.New("too long a duration")
+
 // Duration is [time.ParseDuration] with days and weeks, units as words and in
 // any case, and spaces: "7d", "1 hour 30 min".
 func Duration(value string) (time.Duration, error) {
@@ -73,7 +77,7 @@ func Duration(value string) (time.Duration, error) {
 		}
 		part := math.Round(n * float64(unit))
 		if part+float64(total) > 1<<62 {
-			return 0, fmt.Errorf("%q is too long a duration", value)
+			return 0, fmt.Errorf("%q is %w", value, ErrTooLong)
 		}
 		total += time.Duration(part)
 		rest = rest[len(m[0]):]

@@ -2,11 +2,13 @@ package httpx
 
 import (
 	"cmp"
+	"errors"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
@@ -17,9 +19,8 @@ var (
 	// timestamp matches a date and a time, with optional seconds and offset. A space before
 	// the offset is a plus sign that the client did not escape.
 	timestamp = regexp.MustCompile(`(?i)^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)?(?:Z|([-+ ])(\d\d):?(\d\d)?)?$`)
-	age       = regexp.MustCompile(`^(?:now-|-)?(\d{1,5})([smhdw])$`)
-	unixTime  = regexp.MustCompile(`^(0|\d{9,11})$`) // not a year, a date without hyphens, or milliseconds
-	units     = map[string]int64{"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
+	age       = regexp.MustCompile(`^(?:now-|-)?([\d.].{0,62}\pL)$`) // a duration, without a sign
+	unixTime  = regexp.MustCompile(`^(0|\d{9,11})$`)                 // not a year, a date without hyphens, or milliseconds
 )
 
 // ParseTime returns the time in the query parameter with a name, in UTC, which is also the default
@@ -31,9 +32,12 @@ func ParseTime(name, text string, now time.Time, afterDate time.Duration) (time.
 		sign := cmp.Or(strings.TrimSpace(m[4]), "+")
 		t, err = time.Parse(time.RFC3339, m[1]+"T"+m[2]+cmp.Or(m[3], ":00")+sign+cmp.Or(m[5], "00")+":"+cmp.Or(m[6], "00"))
 	} else if m := age.FindStringSubmatch(text); m != nil {
-		var n int64
-		n, err = strconv.ParseInt(m[1], 10, 64)
-		t = time.Unix(now.Unix()-n*units[m[2]], 0)
+		var d time.Duration
+		d, err = flagvalue.Duration(m[1])
+		if errors.Is(err, flagvalue.ErrTooLong) {
+			return earliest, nil
+		}
+		t = now.Truncate(time.Second).Add(-d)
 	} else if unixTime.MatchString(text) {
 		var seconds int64
 		seconds, err = strconv.ParseInt(text, 10, 64)
@@ -45,6 +49,15 @@ func ParseTime(name, text string, now time.Time, afterDate time.Duration) (time.
 		return t, problem.Newf("query-malformed", "%s must be a time such as 2030-01-31T18:00:00Z, a date such as 2030-01-31, Unix seconds, or an age such as 90m, 24h or 7d.", name)
 	}
 	return ClampTime(t), nil
+}
+
+// LacksZone reports whether text is a date or a time for which ParseTime assumes UTC.
+func LacksZone(text string) bool {
+	if m := timestamp.FindStringSubmatch(text); m != nil {
+		return m[4] == "" && !strings.ContainsAny(text, "Zz")
+	}
+	_, err := time.Parse(time.DateOnly, text)
+	return err == nil
 }
 
 // ClampTime returns the nearest time from 1970 to 2200, in UTC.
