@@ -22,22 +22,25 @@ const lostEntries = 1000
 // lost. No node may be running in dir. The cluster gets a new ID, so former members are
 // refused and must rejoin with an empty directory.
 func Recover(dir string) error {
-	return rebuildCluster(dir, func(n *Node, store *snapshots) (base recoveryBase, err error) {
-		newest, err := n.restore(store)
-		if err != nil {
-			return base, err
-		}
-		voter, err := n.store.Get(voterKey)
-		if err != nil {
-			return base, fmt.Errorf("%w: the directory holds no registry", ErrNotFound)
-		}
-		if err := n.store.check(string(voter), newest, true); err != nil {
-			return base, err
-		}
-		base.voter = string(voter)
-		base.last, base.term, err = n.replayAll(newest)
+	return rebuildCluster(dir, (*Node).loadStored)
+}
+
+// loadStored builds the state from the newest snapshot and the whole log.
+func (n *Node) loadStored(store *snapshots) (base recoveryBase, err error) {
+	newest, err := n.restore(store)
+	if err != nil {
 		return base, err
-	})
+	}
+	voter, err := n.store.Get(voterKey)
+	if err != nil {
+		return base, fmt.Errorf("%w: the directory holds no registry", ErrNotFound)
+	}
+	if err := n.store.check(string(voter), newest, true); err != nil {
+		return base, err
+	}
+	base.voter = string(voter)
+	base.last, base.term, err = n.replayAll(newest)
+	return base, err
 }
 
 // recoveryBase is the point from which a recovered single-node cluster continues.

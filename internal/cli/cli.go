@@ -30,6 +30,8 @@ type Commands struct {
 	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants. It requires --key-file, --identity, --room and at least one grant." exit:"0 success, 2 could not run"`
 	Cluster   clusterCmd     `cmd:"" help:"Inspect and manage a cluster. The commands that contact a node need a token with the admin grant on all rooms." exit:"0 success, 1 rejected by the cluster, 2 could not run"`
 	Recording recordingCmd   `cmd:"" help:"List, verify and convert recordings without a running node." exit:"0 success, 1 a file was altered, 2 could not run"`
+	Backup    backupCmd      `cmd:"" help:"Save the registry, configuration and keys in one file. Video is not in it. Run it in the directory of a running or stopped node, with the same --config, flags and environment variables as serve." exit:"0 success, 1 no backup was written, 2 invalid command line"`
+	Restore   restoreCmd     `cmd:"" help:"Restore a backup into the current, empty directory. Video is not in a backup." exit:"0 success, 1 nothing was restored, 2 invalid command line"`
 	Config    struct {
 		Check  configCheckCmd `cmd:"" help:"Validate a configuration file and the files that it references." exit:"0 valid, 1 invalid, 2 invalid command line"`
 		Sample struct{}       `cmd:"" help:"Print a configuration file with every setting and its default."`
@@ -89,6 +91,10 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 		err = cmd.Config.Check.run(ctx, stdout, stderr)
 	case "init", "init <host>":
 		err = cmd.Init.run(stdout)
+	case "backup":
+		err = cmd.Backup.run(ctx, stdout, stderr)
+	case "restore <file>":
+		err = cmd.Restore.run(ctx, stdout, stderr)
 	case "config sample":
 		_, err = io.WriteString(stdout, gateway.Sample())
 	case "conformance":
@@ -129,7 +135,7 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 // printed the help text or the version.
 func parse(args []string, stdout io.Writer) (cmd Commands, name string, err error) {
 	cmd, name, err = ParseWith(args, stdout)
-	path := map[string]string{"serve": cmd.Serve.File, "doctor": cmd.Doctor.File, "health": cmd.Health.File}[name]
+	path := map[string]string{"serve": cmd.Serve.File, "doctor": cmd.Doctor.File, "health": cmd.Health.File, "backup": cmd.Backup.File}[name]
 	if err != nil || path == "" {
 		return cmd, name, err
 	}

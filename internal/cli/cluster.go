@@ -170,6 +170,9 @@ func recoverCluster(data string, confirmed bool, stdout io.Writer) error {
 	return printRecoveryHint(stdout)
 }
 
+const snapshotWarning = "Warning: a snapshot has no configuration or key files, and without them the node has no authentication.\n" +
+	"Put them back and pass --config. A file of sluice backup includes them."
+
 // restoreCluster creates a registry from a backup.
 func restoreCluster(data, backup string, stdout io.Writer) error {
 	f, err := os.Open(backup) //nolint:gosec // the operator names the file
@@ -181,6 +184,8 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 	switch {
 	case errors.Is(err, cluster.ErrConflict):
 		return &statusError{statusNotRun, fmt.Errorf("--data: %w; use an empty directory, or omit --snapshot to recover from the existing data", err)}
+	case errors.Is(err, cluster.ErrDamaged):
+		return fmt.Errorf("%w. For a file of sluice backup, use sluice restore", err)
 	case err != nil:
 		return err
 	}
@@ -188,7 +193,7 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 	if !restored.Verified {
 		checksum = "The backup has no checksum, so a changed value would go unnoticed."
 	}
-	if _, err := fmt.Fprintf(stdout, "Restored rooms: %d, revocations: %d. %s\n", restored.Rooms, restored.Revocations, checksum); err != nil {
+	if _, err := fmt.Fprintf(stdout, "Restored rooms: %d, revocations: %d. %s\n%s\n", restored.Rooms, restored.Revocations, checksum, snapshotWarning); err != nil {
 		return err
 	}
 	return printRecoveryHint(stdout)

@@ -2,9 +2,12 @@ package cli
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
+
+const lostKeyHint = `If admin.txt is lost, the admin key is also in keys.txt: the first word of the line with "* all"`
 
 // credentials holds the flags with which every client command gets its bearer token.
 type credentials struct {
@@ -18,6 +21,9 @@ func (c *credentials) token() (string, error) {
 		return c.Token, nil
 	}
 	token, err := bounded.ReadToken(c.TokenFile)
+	if name := filepath.Base(c.TokenFile); err != nil && (name == "admin.txt" || name == "keys.txt") {
+		err = fmt.Errorf("%w. %s", err, lostKeyHint)
+	}
 	if err != nil {
 		return "", &statusError{statusNotRun, fmt.Errorf("--token-file: %w", err)}
 	}

@@ -92,6 +92,12 @@ var examples = map[string][]string{
 		"sluice recording verify talk.mp4 --complete",
 		"sluice recording compose ./talk --layout speaker --to talk.mp4",
 	},
+	"sluice backup": {
+		"sluice backup --config sluice.yaml -o sluice-backup.tar.gz",
+	},
+	"sluice restore": {
+		"sluice restore ../sluice-backup.tar.gz",
+	},
 	"sluice config": {
 		"sluice config sample > sluice.yaml",
 		"sluice config check sluice.yaml --strict",

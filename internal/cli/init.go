@@ -122,7 +122,7 @@ func (c initCmd) run(stdout io.Writer) error {
 			created, err = append(created, name), errors.Join(templates.ExecuteTemplate(f, name, s), f.Sync(), f.Close())
 		}
 		if errors.Is(err, fs.ErrExist) {
-			err = fmt.Errorf("%s exists; edit it, or run sluice init in an empty directory", name)
+			err = fmt.Errorf("%s exists; edit it, or run sluice init in an empty directory. %s", name, lostKeyHint)
 		}
 		if err != nil {
 			for _, name := range created {

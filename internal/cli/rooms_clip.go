@@ -76,33 +76,33 @@ func (c clipCmd) save(body io.Reader, times string) (clip savedClip, err error) 
 		return clip, errors.New("the response has no valid Sluice-Range header; is --url a sluice node?")
 	}
 	clip.File = cmp.Or(c.Output, c.Room+"-"+clip.From.UTC().Format("20060102T150405Z")+".mp4")
-	clip.Bytes, err = createComplete(clip.File, body)
+	clip.Bytes, err = createComplete(clip.File, 0o666, body)
 	return clip, err
 }
 
 // createComplete copies content to a new file, which gets its name only when it is complete. It
 // returns the file's size, and never replaces another file.
-func createComplete(name string, content io.Reader) (size int64, err error) {
+func createComplete(name string, mode os.FileMode, content io.Reader) (size int64, err error) {
 	if err := checkAbsent(name); err != nil {
 		return 0, err
 	}
-	work, err := os.MkdirTemp(filepath.Dir(name), ".clip-")
+	work, err := os.MkdirTemp(filepath.Dir(name), ".sluice-")
 	if err != nil {
 		return 0, fmt.Errorf("write to the directory of %s: %w", name, err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	f, err := os.Create(filepath.Join(work, "partial")) //nolint:gosec // the user names the directory
+	f, err := os.OpenFile(filepath.Join(work, "partial"), os.O_WRONLY|os.O_CREATE, mode) //nolint:gosec // the user names the directory
 	if err != nil {
 		return 0, err
 	}
 	size, err = io.Copy(f, content)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return 0, fmt.Errorf("the download failed after %d bytes, so %s was not created: %w", size, name, err)
+		return 0, fmt.Errorf("the transfer failed after %d bytes, so %s was not created: %w", size, name, err)
 	}
 	if os.Link(f.Name(), name) == nil {
 		return size, nil
 	}
-	// Either the name was taken during the download, or the file system has no hard links.
+	// Either the name was taken during the transfer, or the file system has no hard links.
 	if err := checkAbsent(name); err != nil {
 		return 0, err
 	}

@@ -66,7 +66,7 @@ func TestClipKeepsFileCreatedDuringDownload(t *testing.T) {
 		fmt.Fprint(w, "clip") // returns once the download has begun
 		w.CloseWithError(os.WriteFile(name, []byte("other"), 0o600))
 	}()
-	_, err := createComplete(name, content)
+	_, err := createComplete(name, 0o600, content)
 	if text, _ := os.ReadFile(name); err == nil || !strings.Contains(err.Error(), "already exists") || string(text) != "other" {
 		t.Errorf("got %v and the content %q, want an error and the other file", err, text)
 	}
