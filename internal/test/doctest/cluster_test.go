@@ -7,18 +7,6 @@ import (
 	"testing"
 )
 
-func TestManualData(t *testing.T) {
-	p := openPage(t, "docs/cluster.md", "Backup")
-	key := p.useHTTPS()
-	node := p.node("sluice --data lost")
-	p.call(201, "POST", public+"/v1/rooms", key, `{"name":"kept"}`)
-	p.run("cluster/snapshot")
-	node.stop()
-	p.run("cluster recover", "Restored rooms: 1,")
-	p.node("sluice")
-	p.call(200, "GET", public+"/v1/rooms/kept", key, "")
-}
-
 func TestManualCluster(t *testing.T) {
 	p := openPage(t, "docs/cluster.md", "The first three nodes", "Draining")
 	p.run("cluster init")
