@@ -13,7 +13,8 @@ import (
 )
 
 // Check verifies that the store works by writing, reading and deleting a small object.
-// It returns the first failure; a *[RefusedError] includes advice.
+// It returns the first failure; a *[RefusedError] includes advice. It logs a warning if
+// the bucket keeps versions of its objects.
 func (s *Store) Check(ctx context.Context) error {
 	name, data := "check-"+rand.Text(), []byte("Sluice tries whether it can write here. This can be deleted.\n")
 	key, file := s.fullKey(name), bytes.NewReader(data)
@@ -60,6 +61,10 @@ func (s *Store) Check(ctx context.Context) error {
 			}
 			return fmt.Errorf("the store at %s, bucket %s: %s: %w", s.loc.endpoint.Host, s.loc.bucket, step.name, err)
 		}
+	}
+	if id := upload.versionID; id != "" && id != "null" { // "null" means that versioning is suspended
+		s.cfg.Log.Warn("the bucket keeps versions, so deleted objects remain and are charged for, unless a lifecycle rule expires noncurrent versions",
+			"store", s.URL(""))
 	}
 	return nil
 }

@@ -29,10 +29,11 @@ func (j *job) putSingle(ctx context.Context, f io.ReaderAt) (Object, error) {
 	if !j.note.Bare {
 		opts.UserMetadata["x-amz-checksum-sha256"] = j.note.composite()
 	}
-	_, err = j.core.PutObject(ctx, j.loc.bucket, j.fullKey(j.Key), j.note.part(f, 0), j.note.Size, base64.StdEncoding.EncodeToString(md), sum, opts)
+	info, err := j.core.PutObject(ctx, j.loc.bucket, j.fullKey(j.Key), j.note.part(f, 0), j.note.Size, base64.StdEncoding.EncodeToString(md), sum, opts)
 	if err != nil {
 		return Object{}, j.checkFileChanged(j.fallBackWithoutChecksums(err), f, 0)
 	}
+	j.versionID = info.VersionID
 	return j.confirm(ctx, f)
 }
 

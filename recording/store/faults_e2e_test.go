@@ -108,3 +108,15 @@ func TestE2EChecksumsSurviveARefusal(t *testing.T) {
 	}
 	t.Logf("proof of the next upload: %s", o.Proof)
 }
+
+// Cloudflare R2 accepts the start of a multipart upload with checksums, and refuses its parts.
+func TestE2ERefusedPartChecksumIsNoFailure(t *testing.T) {
+	r := newFixture(t, twoParts)
+	r.Inject(func(q storetest.Request) storetest.Fault {
+		return when(q.Op == storetest.UploadPart && q.Header.Get("X-Amz-Checksum-Sha256") != "", storetest.NotImplemented)
+	})
+	r.put()
+	if len(r.failures) > 0 {
+		t.Errorf("got the failures %v, want none", r.failures)
+	}
+}

@@ -57,7 +57,11 @@ func (s *Store) Put(ctx context.Context, u Upload) (Object, error) {
 	j := &job{Store: s, Upload: u}
 	for failures := 1; ; failures++ {
 		j.progressed = false
+		hadFallback := j.fallback
 		o, err := j.attempt(ctx)
+		if j.fallback && !hadFallback { // no failure yet; a caller may give up at the first
+			o, err = j.attempt(ctx)
+		}
 		if _, isLocal := errors.AsType[fileError](err); err == nil || ctx.Err() != nil || isLocal {
 			return o, wrap(err, u)
 		}
@@ -116,6 +120,7 @@ type job struct {
 	note       *note
 	etags      map[int]string // of parts that the server confirmed to this process
 	progressed bool           // the current attempt uploaded a part
+	versionID  string         // that the server gave the object of putSingle
 
 	fallback bool // a request with checksum headers was rejected
 	stale    bool // an upload of an earlier version of the file has yet to be aborted

@@ -112,7 +112,10 @@ func TestServerWithoutChecksumHeaders(t *testing.T) {
 	})
 	st := open(t, fastConfig(s.url))
 	for _, key := range []string{"a", "b"} {
-		if _, err := st.Put(t.Context(), store.Upload{Key: key, File: write(t, key)}); err != nil {
+		trouble := func(err error, _ time.Duration) {
+			t.Errorf("got the failure %v, want none: a caller may give up at the first", err)
+		}
+		if _, err := st.Put(t.Context(), store.Upload{Key: key, File: write(t, key), Trouble: trouble}); err != nil {
 			t.Fatal(err)
 		}
 	}
