@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/clockguard"
 	"github.com/sluicemedia/sluice/internal/base/dirlock"
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
@@ -34,6 +35,8 @@ type Archive struct {
 	catalog *Catalog
 	table   *entryTable
 	space   *spaceGuard
+	clock   *clockguard.Guard
+	hidden  hiddenSet
 }
 
 // Open loads the recordings in cfg.Dir and resumes the work that the previous process
@@ -42,7 +45,7 @@ func Open(cfg Config) (*Archive, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), table: newEntryTable(cfg.Log)}
+	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), table: newEntryTable(cfg.Log), clock: clockguard.New(cfg.Log)}
 	a.space = &spaceGuard{dir: cfg.Dir, minFree: cfg.MinFree, log: cfg.Log, table: a.table, restartFree: make(map[string]int64)}
 	a.catalog = newCatalog(a)
 	if err := a.lock.Acquire(cfg.Dir, cfg.Log); err != nil {
@@ -73,6 +76,14 @@ func Open(cfg Config) (*Archive, error) {
 
 // Info returns the manifest of a recording, or ErrNotFound.
 func (a *Archive) Info(id string) (Manifest, error) {
+	if a.hidden.has(id) {
+		return Manifest{}, ErrNotFound
+	}
+	return a.lookUp(id)
+}
+
+// lookUp is like Info, and also finds a hidden recording.
+func (a *Archive) lookUp(id string) (Manifest, error) {
 	a.confirm()
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -85,16 +96,11 @@ func (a *Archive) Info(id string) (Manifest, error) {
 // List returns the summaries of a room's recordings, newest first. An empty room
 // selects all rooms. Recordings whose manifest cannot be read are omitted.
 func (a *Archive) List(room string) []Manifest {
-	return a.list(func(e *entry) bool { return room == "" || e.Room == room })
-}
-
-// list is List for the entries that match. It calls match with a.table.mu held.
-func (a *Archive) list(match func(*entry) bool) []Manifest {
 	a.confirm()
 	list := []Manifest{}
 	a.table.mu.Lock()
 	for _, e := range a.table.entries {
-		if match(e) && e.isVisible() && !e.unreadable {
+		if (room == "" || e.Room == room) && e.isVisible() && !e.unreadable && !a.hidden.has(e.ID) {
 			list = append(list, e.info().Summary())
 		}
 	}
@@ -113,7 +119,7 @@ func (a *Archive) Page(room, after string, limit int) (page []Manifest) {
 		if len(page) >= limit {
 			break
 		}
-		if e := a.table.entries[cursorID(cursor)]; e.isVisible() {
+		if e := a.table.entries[cursorID(cursor)]; e.isVisible() && !a.hidden.has(e.ID) {
 			page = append(page, e.info().Summary())
 		}
 	}
@@ -141,6 +147,9 @@ type Stats struct {
 	Troubled     int // recordings that have an Error
 	Composites   map[CompositeState]int
 	BackupLag    time.Duration // the longest time that the backup of a running recording is behind
+	// DeletedBytes counts the recordings and backups that were deleted since Open, by reason:
+	// "expired", "ordered", "evicted" or "superseded".
+	DeletedBytes map[string]int64
 }
 
 // Stats returns the current counts.
@@ -148,6 +157,10 @@ func (a *Archive) Stats() Stats {
 	s := Stats{Count: make(map[State]int64), Bytes: make(map[State]int64), Composites: make(map[CompositeState]int)}
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
+	s.DeletedBytes = make(map[string]int64)
+	for why, bytes := range a.table.deletedBytes {
+		s.DeletedBytes[string(why)] = bytes
+	}
 	for _, e := range a.table.entries {
 		m := e.info()
 		s.Count[e.State]++

@@ -185,7 +185,11 @@ func TestRetention(t *testing.T) {
 			}
 		}
 		want(n, 4)
-		want(b.node("by size", withDir(n.snapshot()), func(c *recording.Config) { c.KeepSize = all[0].Bytes * 5 / 2 }), 2)
+		bySize := b.node("by size", withDir(n.snapshot()), func(c *recording.Config) { c.KeepSize = all[0].Bytes * 5 / 2 })
+		want(bySize, 2)
+		if got, want := bySize.Stats().DeletedBytes["evicted"], all[2].Bytes+all[3].Bytes; got != want {
+			b.Errorf("got %d bytes evicted, want %d", got, want)
+		}
 		want(b.node("too small for one", withDir(n.snapshot()), func(c *recording.Config) { c.KeepSize = 1 }), 1)
 		byAge := b.node("by age", withDir(n.snapshot()), func(c *recording.Config) { c.KeepTime = 150 * time.Minute })
 		want(byAge, 3)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,8 @@ const (
 	chunkFile = "backup.tar"
 	// minChunkMedia is the least space for a chunk with which a backup goes on, in bytes.
 	minChunkMedia = 256 << 10
+	// listedPerStep is how many chunks a backup lists per step, on average, to see that they still exist.
+	listedPerStep = 100
 	// backupError is the Error of a recording whose backup is failing. The cause would name the store.
 	backupError = "the backup is delayed; the node's log says why"
 )
@@ -37,6 +40,10 @@ type backup struct {
 	sharedWith []string         // of the last chunk
 	inherits   bool             // ends includes the earlier legs, so their files are copied too
 	pending    *pendingChunk    // the next chunk, or nil; it stays the same for each attempt
+
+	needed    []chunkID // the chunks that hold ends, in order
+	unlisted  int       // the number of steps since they were listed
+	restarted bool      // chunks were lost, so it does not rely on those of earlier legs
 }
 
 // pendingChunk is a chunk that has yet to be uploaded.
@@ -98,11 +105,6 @@ func (b *backup) run(ctx context.Context) {
 // step uploads at most one chunk. It reports whether the store then has all that was on the disk
 // when the call began.
 func (b *backup) step(ctx context.Context, r *record) (isCurrent bool, err error) {
-	if b.pending != nil {
-		if err := b.restartIfDeleted(ctx, &r.Manifest); err != nil {
-			return false, err
-		}
-	}
 	isRetry := b.pending != nil
 	if !isRetry {
 		if r.Settled && !b.inherits {
@@ -114,16 +116,21 @@ func (b *backup) step(ctx context.Context, r *record) (isCurrent bool, err error
 			return false, err
 		}
 	}
-	upTo := time.Now()
+	upTo, isFull := time.Now(), false
 	if c := b.pending; c != nil {
-		if err := b.upload(ctx, r.key(chunkID{len(r.Nodes) - 1, b.uploaded + 1}.String())); err != nil {
+		id := chunkID{len(r.Nodes) - 1, b.uploaded + 1}
+		if err := b.upload(ctx, r.key(id.String())); err != nil {
 			return false, err
 		}
 		b.uploaded, b.ends, b.sharedWith, b.pending = b.uploaded+1, c.Ends, c.Manifest.SharedWith, nil
-		if c.isFull {
-			return false, nil
-		}
-		upTo = c.Manifest.Ended.Time
+		b.needed = append(b.needed, id)
+		upTo, isFull = c.Manifest.Ended.Time, c.isFull
+	}
+	// An upload counts only if the chunks that it continues still exist afterwards.
+	if err := b.checkChunks(ctx, &r.Manifest); errors.Is(err, os.ErrNotExist) {
+		return false, b.restart(&r.Manifest, err)
+	} else if err != nil || isFull {
+		return false, err
 	}
 	b.table.mu.Lock()
 	defer b.table.mu.Unlock()
@@ -131,45 +138,78 @@ func (b *backup) step(ctx context.Context, r *record) (isCurrent bool, err error
 	return !isRetry, nil
 }
 
-// restartIfDeleted begins the backup again if its first chunk is gone. While this node could not
-// upload, another may have taken it for lost, and recovered and deleted the backup.
-func (b *backup) restartIfDeleted(ctx context.Context, m *Manifest) error {
-	if b.uploaded == 0 {
+// checkChunks returns os.ErrNotExist if a chunk that a recovery needs is gone. Another node may
+// have taken this one for lost, and recovered and deleted the backup. That begins with the first
+// chunk, which is checked at every step. The others are listed less often as they become more.
+func (b *backup) checkChunks(ctx context.Context, m *Manifest) error {
+	if len(b.needed) == 0 {
 		return nil
 	}
-	_, err := b.cfg.Store.Get(ctx, m.key(chunkID{len(m.Nodes) - 1, 1}.String()), 0)
-	if !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	b.uploaded, b.ends, b.inherits, b.pending = 0, map[string]int64{}, false, nil
-	return nil
-}
-
-// inherit reads how much the backups of the earlier legs hold. Each chunk repeats the ends of
-// those before it in its leg, so the last one says it.
-func (b *backup) inherit(ctx context.Context, m *Manifest) error {
-	chunks, err := listChunks(ctx, b.cfg.Store, m.Room, m.ID)
-	if err != nil {
-		return err
-	}
-	for i, c := range chunks {
-		if isLast := i == len(chunks)-1 || chunks[i+1].leg != c.leg; !isLast || c.leg >= len(m.Nodes)-1 {
-			continue
+	suspects := b.needed[:1]
+	b.unlisted++
+	isListed := b.unlisted*listedPerStep >= len(b.needed)
+	if isListed {
+		stored, err := listBackup(ctx, b.cfg.Store, m.Room, m.ID)
+		if err != nil {
+			return err
 		}
+		suspects = slices.DeleteFunc(slices.Clone(b.needed), stored.has) // a listing may lag behind an upload
+	}
+	for _, c := range suspects {
 		object, err := b.cfg.Store.Open(ctx, m.key(c.String()))
 		if err != nil {
 			return err
 		}
-		h, err := newChunkReader(object).header(m.Room, m.ID)
-		_ = object.Close() // it was only read
-		if err != nil && !errors.Is(err, errDamagedChunk) {
+		_ = object.Close() // nothing was read
+	}
+	if isListed {
+		b.unlisted = 0
+	}
+	return nil
+}
+
+// restart begins the backup again, after a chunk was lost. The first time, the next step follows at
+// once. Later it returns the cause, so that a store that keeps losing chunks gets one attempt per interval.
+func (b *backup) restart(m *Manifest, cause error) error {
+	b.cfg.Log.Warn("a chunk is gone from the store, so the backup of a recording begins again", "recording", m.ID, "err", cause)
+	wasRestarted := b.restarted
+	b.uploaded, b.ends, b.needed, b.restarted = 0, map[string]int64{}, nil, true
+	b.table.change(func() { b.e.backedUpTo = m.Started.Time })
+	if wasRestarted {
+		return cause
+	}
+	return nil
+}
+
+// inherit reads how much the backups of the earlier legs hold, up to the first incomplete one. Each
+// chunk repeats the ends of those before it in its leg, so the last one says it.
+func (b *backup) inherit(ctx context.Context, m *Manifest) error {
+	stored, err := listBackup(ctx, b.cfg.Store, m.Room, m.ID)
+	if err != nil {
+		return err
+	}
+	ends := maps.Clone(b.ends)
+	var inherited []chunkID
+	for leg := 0; leg < len(m.Nodes)-1 && !b.restarted; leg++ {
+		start, _ := stored.find(chunkID{leg: leg})
+		end, _ := stored.find(chunkID{leg: leg + 1})
+		if start == end || stored.chunks[end-1].number != end-start {
+			break
+		}
+		h, err := stored.header(ctx, stored.chunks[end-1].chunkID)
+		if errors.Is(err, errDamagedChunk) {
+			break
+		} else if err != nil {
 			return err
 		}
-		for name, end := range h.Ends {
-			b.ends[name] = max(b.ends[name], end)
+		for name, size := range h.Ends {
+			ends[name] = max(ends[name], size)
+		}
+		for _, c := range stored.chunks[start:end] {
+			inherited = append(inherited, c.chunkID)
 		}
 	}
-	b.inherits = true
+	b.ends, b.needed, b.inherits = ends, slices.Concat(inherited, b.needed), true
 	return nil
 }
 
@@ -199,7 +239,7 @@ func (b *backup) prepare(m Manifest, limit int64) error {
 		}
 	}
 	if left < limit || len(ends) > 0 && !slices.Equal(m.SharedWith, b.sharedWith) {
-		b.pending = &pendingChunk{chunkHeader{m, ends}, left == 0}
+		b.pending = &pendingChunk{chunkHeader{m, ends, new(b.cfg.limits())}, left == 0}
 	}
 	return nil
 }

@@ -72,9 +72,17 @@ func (b backupFixture) kill(n *node) {
 	b.s3.Fail(nil)
 }
 
-// awaitRecovery waits until recoveryLimit after the last kill. It requires one recording on the
-// node, and checks that against its files in the store.
+// awaitRecovery is awaitRecovered for a backup that the recording supersedes.
 func (b backupFixture) awaitRecovery(n *node, lost string, parts int) recording.Manifest {
+	b.Helper()
+	m := b.awaitRecovered(n, lost, parts)
+	b.wantNoChunks()
+	return m
+}
+
+// awaitRecovered waits until recoveryLimit after the last kill. It requires one recording on the
+// node, and checks that against its files in the store.
+func (b backupFixture) awaitRecovered(n *node, lost string, parts int) recording.Manifest {
 	b.Helper()
 	b.until(*b.killed + recoveryLimit)
 	list := n.List("")
@@ -91,7 +99,6 @@ func (b backupFixture) awaitRecovery(n *node, lost string, parts int) recording.
 		b.must(err)
 		checkPlayable(b.T, file, &m.Parts[i])
 	}
-	b.wantNoChunks()
 	return m
 }
 
@@ -323,22 +330,32 @@ func (b backupFixture) stallUpload(n *node) (id string) {
 	return id
 }
 
-func TestE2ERecoveryRemovesAnInterruptedUpload(t *testing.T) {
+// The uploaded part is longer than the backup.
+func TestE2EInterruptedUploadStaysWithTheRecovery(t *testing.T) {
 	runBackup(t, func(b backupFixture, n *node) {
 		id := b.stallUpload(n)
 		b.kill(n)
-		b.awaitRecovery(b.node("n2"), id, 1)
+		other := b.node("n2")
+		m := b.awaitRecovery(other, id, 1)
+		if left := b.s3.Objects(id); len(left) != 1 {
+			b.Errorf("got %v, want the part", left)
+		}
+		b.must(other.Delete(b.Context(), m.ID))
+		if got := other.Stats().DeletedBytes; got["superseded"] == 0 || got["ordered"] <= m.Bytes {
+			b.Errorf("got %v, want the chunks superseded, and the recording and the part ordered", got)
+		}
 		if left := b.s3.Objects(id); left != nil {
 			b.Errorf("got %v, want no objects of the lost recording", left)
 		}
 	})
 }
 
-// The other node takes the first for lost, and so removes the part that it has uploaded.
+// The other node takes the first for lost, and deletes the uploaded part with the recovered recording.
 func TestE2EUploadSurvivesARecovery(t *testing.T) {
 	runBackup(t, func(b backupFixture, n *node) {
 		id := b.stallUpload(n)
-		b.awaitRecovery(b.node("n2"), id, 1)
+		other := b.node("n2")
+		b.must(other.Delete(b.Context(), b.awaitRecovery(other, id, 1).ID))
 		b.s3.Fail(nil)
 		b.after(10 * time.Minute)
 		b.must(errOf(recording.Verify(filepath.Join(b.s3.Dir, room, id, "0.mp4"), "")))
@@ -394,7 +411,7 @@ func TestE2EDamagedChunkEndsRecovery(t *testing.T) {
 			file := filepath.Join(b.s3.Dir, room, id, chunk)
 			b.must(damage(file))
 			_ = os.Chtimes(file, b.epoch, b.epoch) // it may be missing
-			m := b.awaitRecovery(b.node("n2"), id, 1)
+			m := b.awaitRecovered(b.node("n2"), id, 1)
 			if len(m.Omitted) != 1 || !strings.Contains(m.Omitted[0], chunk+" "+name) || m.Duration < 9000 || m.Duration > 10_034 { // the frame at 10 s may be in the chunk
 				b.Errorf("got %d ms and %q, want the first chunk, and that %s %s", m.Duration, m.Omitted, chunk, name)
 			}

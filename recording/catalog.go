@@ -58,15 +58,24 @@ func (a *Archive) Catalog() *Catalog { return a.catalog }
 
 // Info returns a stored recording. The error is ErrNotFound, or ErrStore if the store may have it.
 func (c *Catalog) Info(ctx context.Context, id string) (Manifest, error) {
+	if c.archive.hidden.has(id) {
+		return Manifest{}, ErrNotFound
+	}
+	r, err := c.lookUp(ctx, id)
+	return r.Manifest, err
+}
+
+// lookUp is like Info, and also finds a hidden recording.
+func (c *Catalog) lookUp(ctx context.Context, id string) (record, error) {
 	item, ok := c.item(id)
 	if !ok && !c.IsGone(id) {
 		err := c.Refresh(ctx, catalogTimeout)
 		if item, ok = c.item(id); !ok && err != nil {
-			return Manifest{}, err
+			return record{}, err
 		}
 	}
 	if !ok {
-		return Manifest{}, ErrNotFound
+		return record{}, ErrNotFound
 	}
 	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
@@ -96,10 +105,10 @@ func (c *Catalog) Page(ctx context.Context, room, after string, limit int, known
 		if len(missing) == 0 {
 			break
 		}
-		err = c.readAll(ctx, missing, func(m Manifest) {
+		err = c.readAll(ctx, missing, func(r record) {
 			mu.Lock()
 			defer mu.Unlock()
-			found[m.Cursor()] = m.Summary()
+			found[r.Cursor()] = r.Summary()
 		})
 	}
 	for _, cursor := range slices.Sorted(maps.Keys(found)) {
@@ -127,7 +136,7 @@ func (c *Catalog) missing(room, after string, limit int, found map[string]Manife
 		if before, _ := slices.BinarySearch(cursors, cursor); before+len(items) >= limit {
 			break
 		}
-		if id := cursorID(cursor); !ids[id] {
+		if id := cursorID(cursor); !ids[id] && !c.archive.hidden.has(id) {
 			items = append(items, c.items[id])
 		}
 	}
@@ -161,48 +170,18 @@ func (c *Catalog) open(ctx context.Context, id string, n int, kind fileKind) (*F
 	return f, err
 }
 
-// Delete deletes a recording from the store. The manifest goes last, so the call can be repeated
-// after ErrStore.
-func (c *Catalog) Delete(ctx context.Context, id string) error {
-	m, err := c.Info(ctx, id)
-	if err != nil {
-		return err
-	}
-	if isValidID(m.Recovers) { // its node may have been lost before it had deleted the chunks
-		if err := c.archive.deleteAbandoned(ctx, m.Room, m.Recovers, allLegs); err != nil {
-			return err
-		}
-	}
-	// The objects are listed because the manifest may be unreadable.
-	err = c.cfg.Store.Walk(ctx, m.Room, id, func(o store.Listed) error {
-		if o.Name == manifestFile {
-			return nil
-		}
-		return c.cfg.Store.Delete(ctx, m.key(o.Name))
-	})
-	if err == nil {
-		err = c.cfg.Store.Delete(ctx, m.key(manifestFile))
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrStore, err)
-	}
-	c.drop(id)
-	c.archive.reportDeleted(m)
-	return nil
-}
-
 // read fetches a manifest and updates the index. An unreadable one yields a placeholder.
-func (c *Catalog) read(ctx context.Context, item catalogItem) (Manifest, error) {
+func (c *Catalog) read(ctx context.Context, item catalogItem) (record, error) {
 	key := store.Key(item.room, item.id, manifestFile)
 	data, err := c.cfg.Store.Get(ctx, key, maxManifest)
 	var r record
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		c.drop(item.id)
-		return Manifest{}, ErrNotFound
+		return record{}, ErrNotFound
 	case isObjectRefusal(err):
 	case err != nil:
-		return Manifest{}, fmt.Errorf("%w: %w", ErrStore, err)
+		return record{}, fmt.Errorf("%w: %w", ErrStore, err)
 	default:
 		if r, err = decodeRecord(data); err == nil && (r.ID != item.id || r.Room != item.room) {
 			err = errors.New("it describes another recording")
@@ -212,13 +191,13 @@ func (c *Catalog) read(ctx context.Context, item catalogItem) (Manifest, error) 
 		if old, ok := c.item(item.id); !ok || old.node != "" {
 			c.cfg.Log.Error("a stored manifest cannot be read", "url", c.cfg.Store.URL(key), "err", err)
 		}
-		r.Manifest, item.node, item.keep = placeholder(item.id, item.room, item.started.Time), "", 0
+		r, item.node, item.keep = record{Manifest: placeholder(item.id, item.room, item.started.Time)}, "", 0
 	} else {
 		r.State, item.node, item.keep = Stored, r.Nodes[len(r.Nodes)-1], time.Duration(r.Keep)*time.Millisecond
 	}
 	r.Store, item.started, item.ended, item.recovers = c.cfg.Store.URL(key), r.Started, r.Ended, r.Recovers
 	c.put(item)
-	return r.Manifest, nil
+	return r, nil
 }
 
 // isObjectRefusal reports whether the store refused an object because of its permissions, storage
@@ -230,7 +209,7 @@ func isObjectRefusal(err error) bool {
 }
 
 // readAll calls found, concurrently, for each item that still exists. It stops at the first error.
-func (c *Catalog) readAll(ctx context.Context, items []catalogItem, found func(Manifest)) (first error) {
+func (c *Catalog) readAll(ctx context.Context, items []catalogItem, found func(record)) (first error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var failed sync.Once
@@ -238,8 +217,8 @@ func (c *Catalog) readAll(ctx context.Context, items []catalogItem, found func(M
 	for share := range slices.Chunk(items, len(items)/parallelReads+1) {
 		readers.Go(func() {
 			for _, item := range share {
-				if m, err := c.read(ctx, item); err == nil {
-					found(m)
+				if r, err := c.read(ctx, item); err == nil {
+					found(r)
 				} else if !errors.Is(err, ErrNotFound) {
 					failed.Do(func() { first = err; cancel() })
 					return

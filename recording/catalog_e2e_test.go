@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -120,7 +121,7 @@ func TestE2ECatalogRetention(t *testing.T) {
 		want []string
 	}{{5 * time.Hour, 0, old}, {5 * time.Hour, 1, old}, {0, 1, nil}} {
 		a.cfg.KeepTime, a.cfg.KeepSize = c.age, c.size
-		if got := slices.Sorted(slices.Values(a.expired(t.Context(), time.Now()))); !slices.Equal(got, c.want) {
+		if got := slices.Sorted(maps.Keys(a.dueForDeletion(a.catalog.snapshot(), time.Now()))); !slices.Equal(got, c.want) {
 			t.Errorf("keeping %v and %d bytes: got %v, want %v", c.age, c.size, got, c.want)
 		}
 	}
@@ -206,8 +207,8 @@ func TestE2ECatalogDeletedRecordingTakesNoSpace(t *testing.T) {
 	a.catalog.expireScan()
 	// A copy has the limit, so that the archive's own retention stays off.
 	limited := Config{KeepSize: 5}
-	a.expired(t.Context(), time.Now())
-	if got := limited.overLimit(a.List(""), time.Now()); len(got) > 0 {
+	a.applyRetention(t.Context())
+	if got := limited.overLimit(a.table.records((*entry).isVisible), time.Now()); len(got) > 0 {
 		t.Errorf("got %v, want retention to wait for the scan and delete nothing", got)
 	}
 }

@@ -2,7 +2,6 @@ package recording
 
 import (
 	"archive/tar"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/recording/store"
 )
 
 // A chunk is one object of the backup of a running recording: a tar file with a chunkHeader,
@@ -36,6 +34,18 @@ type chunkHeader struct {
 	// Ends has the bytes of each spool file that this chunk and the earlier ones hold. The offset
 	// of an entry is its end minus its size.
 	Ends map[string]int64 `json:"ends"`
+	// Limits are those of the node that wrote the chunk. Older releases omit them.
+	Limits *retentionLimits `json:"limits,omitempty"`
+}
+
+// endsWithin reports whether spool files of these sizes have all the media up to this chunk.
+func (h *chunkHeader) endsWithin(sizes map[string]int64) bool {
+	for name, end := range h.Ends {
+		if sizes[name] < end {
+			return false
+		}
+	}
+	return true
 }
 
 // chunkID identifies a chunk of a recording. Each leg numbers its chunks from 1.
@@ -46,18 +56,6 @@ func (c chunkID) String() string { return fmt.Sprintf(chunkFormat, c.leg, c.numb
 func parseChunkID(name string) (c chunkID, ok bool) {
 	_, err := fmt.Sscanf(name, "spool-%d-%d.tar", &c.leg, &c.number)
 	return c, err == nil && c.leg >= 0 && c.number > 0 && c.String() == name
-}
-
-// listChunks returns the chunks of a recording that are in the store, in order.
-func listChunks(ctx context.Context, s *store.Store, room, id string) (chunks []chunkID, err error) {
-	err = s.Walk(ctx, room, id, func(o store.Listed) error {
-		if c, ok := parseChunkID(o.Name); ok {
-			chunks = append(chunks, c)
-		}
-		return nil
-	})
-	slices.SortFunc(chunks, func(a, b chunkID) int { return slices.Compare([]int{a.leg, a.number}, []int{b.leg, b.number}) })
-	return chunks, err
 }
 
 // writeChunk writes the header, and the bytes of the spool files in dir from their ends in from
@@ -174,10 +172,8 @@ func (r *chunkReader) extract(h *chunkHeader, dir string, sizes map[string]int64
 		}
 		left, sizes[name] = left-entry.Size, max(sizes[name], end)
 	}
-	for name, end := range h.Ends {
-		if sizes[name] < end {
-			return r.explain(errors.New("it is incomplete"))
-		}
+	if !h.endsWithin(sizes) {
+		return r.explain(errors.New("it is incomplete"))
 	}
 	return nil
 }

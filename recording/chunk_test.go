@@ -30,7 +30,7 @@ func extractChunk(chunk io.Reader, dir string, sizes map[string]int64) error {
 // chunkWith returns a chunk with one entry of five bytes.
 func chunkWith(t testing.TB, m Manifest, name string, end int64) []byte {
 	t.Helper()
-	header, err := json.Marshal(chunkHeader{m, map[string]int64{name: end}})
+	header, err := json.Marshal(chunkHeader{Manifest: m, Ends: map[string]int64{name: end}})
 	var b bytes.Buffer
 	out := tar.NewWriter(&b)
 	for _, entry := range [][2]string{{chunkHeaderFile, string(header)}, {name, "media"}} {
@@ -45,7 +45,7 @@ func chunkWith(t testing.TB, m Manifest, name string, end int64) []byte {
 }
 
 func TestLargeBacklogIsSplitIntoChunks(t *testing.T) {
-	b := &backup{e: &entry{dir: t.TempDir()}, ends: map[string]int64{}}
+	b := &backup{cfg: &Config{}, e: &entry{dir: t.TempDir()}, ends: map[string]int64{}}
 	from, to, name := spoolDir(b.e.dir), t.TempDir(), spool.Name(0, 1)
 	want := bytes.Repeat([]byte("0123456"), maxChunkMedia/7+1000)
 	if err := errors.Join(os.Mkdir(from, 0o700), os.WriteFile(filepath.Join(from, name), want, 0o600)); err != nil {

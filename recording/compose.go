@@ -61,7 +61,8 @@ func (a *Archive) Compose(ctx context.Context, id string, layout Layout) (Manife
 // Compose is like [Archive.Compose]. The archive holds the recording until the composite is
 // stored. A pending composite is taken over, because its node is gone or unreachable.
 func (c *Catalog) Compose(ctx context.Context, id string, layout Layout) (Manifest, error) {
-	m, err := c.Info(ctx, id)
+	stored, err := c.lookUp(ctx, id)
+	m := stored.Manifest
 	if err != nil || m.Composite.isReady() && m.Composite.Layout == layout {
 		return m, err
 	}
@@ -69,9 +70,8 @@ func (c *Catalog) Compose(ctx context.Context, id string, layout Layout) (Manife
 	if err := a.checkComposable(ctx, &m, layout); err != nil {
 		return Manifest{}, err
 	}
-	item, _ := c.item(id)
 	m.queueComposite(layout)
-	r := record{Manifest: m, Adopted: true, Unsynced: true, Keep: item.keep.Milliseconds()}
+	r := record{Manifest: m, Adopted: true, Unsynced: true, Keep: stored.Keep, Backup: stored.Backup}
 	e := &entry{dir: filepath.Join(a.cfg.Dir, id), record: r, since: time.Now(), holds: 1}
 	if err := a.admit(e, nil); errors.Is(err, ErrRunning) { // a concurrent call has adopted it
 		return a.Compose(ctx, id, layout)

@@ -78,7 +78,7 @@ func TestE2ECompositeAndStore(t *testing.T) {
 		}
 		a.Close() // so that the test alone applies the settings below
 		a.cfg.KeepSize = 5
-		if got := a.expired(ctx, time.Now()); len(got) > 0 {
+		if got := a.dueForDeletion(a.catalog.snapshot(), time.Now()); len(got) > 0 {
 			t.Errorf("got %v, want another node's recording not to displace this node's", got)
 		}
 	})

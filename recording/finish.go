@@ -69,7 +69,7 @@ func (a *Archive) createParts(ctx context.Context, dir string, r *record) error 
 		}
 	}
 	r.setParts(res.Parts)
-	return nil
+	return r.noteSpoolFiles(names)
 }
 
 // advance saves r, the result of a job. If that succeeds, it makes r the entry's record

@@ -167,8 +167,11 @@ type record struct {
 	Unannounced bool `json:"untold,omitempty"`
 	// Unsynced is true while the store lacks the latest state of a stored recording's composite.
 	Unsynced bool `json:"unsynced,omitempty"`
-	// HasBackup is true while the store may have chunks of this recording, or of the one that it recovers.
+	// HasBackup is true from the start of a backup, or its recovery, until the stored recording has been compared with it.
 	HasBackup bool `json:"has_backup,omitempty"`
+	// Backup is set when a recording with a backup is finished or recovered, except by older releases.
+	// It is also in the store.
+	Backup *backupEvidence `json:"backup,omitempty"`
 	// FormerID is the ID that the recording had while it was backed up, if that went to its successor.
 	FormerID string `json:"former_id,omitempty"`
 	// Adopted is true for another node's stored recording, which is here only to be composed.

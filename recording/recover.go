@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,13 +27,6 @@ const (
 	leaderPollInterval = 5 * time.Second
 )
 
-// storedBackup describes the objects of one recording ID in the store.
-type storedBackup struct {
-	room, id string
-	bytes    int64
-	newest   time.Time
-}
-
 // runRecovery recovers orphaned backups while this node acts for lost ones, until ctx is done.
 func (a *Archive) runRecovery(ctx context.Context) {
 	var scanned time.Time
@@ -49,35 +43,24 @@ func (a *Archive) runRecovery(ctx context.Context) {
 	}
 }
 
-// recoverOrphans lists the store. It recovers the backups that no node has a recording for, and
-// deletes those whose recording is stored.
+// recoverOrphans lists the store, and examines each backup that is no longer written.
 func (a *Archive) recoverOrphans(ctx context.Context) error {
-	backups, stored := map[string]storedBackup{}, map[string]bool{}
+	newest := map[string]store.Listed{} // by ID
 	err := a.cfg.Store.Walk(ctx, "", "", func(o store.Listed) error {
-		if _, isChunk := parseChunkID(o.Name); isChunk && isValidID(o.ID) {
-			b := backups[o.ID]
-			b.room, b.id, b.bytes = o.Room, o.ID, b.bytes+o.Size
-			if o.Modified.After(b.newest) {
-				b.newest = o.Modified
-			}
-			backups[o.ID] = b
-		} else if o.Name == manifestFile {
-			stored[o.ID] = true
+		if _, isChunk := parseChunkID(o.Name); isChunk && isValidID(o.ID) && !o.Modified.Before(newest[o.ID].Modified) {
+			newest[o.ID] = o
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	for _, b := range backups {
-		var failure error
-		if stored[b.id] {
-			failure = deleteChunks(ctx, a.cfg.Store, b.room, b.id, allLegs)
-		} else if time.Since(b.newest) >= orphanAge {
-			failure = a.recoverIfOrphaned(ctx, b)
+	for id, o := range newest {
+		if time.Since(o.Modified) < orphanAge {
+			continue
 		}
-		if failure != nil {
-			err = errors.Join(err, fmt.Errorf("recording %s: %w", b.id, failure))
+		if failure := a.recoverIfOrphaned(ctx, o.Room, id); failure != nil {
+			err = errors.Join(err, fmt.Errorf("recording %s: %w", id, failure))
 		}
 	}
 	return err
@@ -88,48 +71,101 @@ func (a *Archive) Holds(id string) bool {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
 	for _, e := range a.table.entries {
-		if e.ID == id || e.Recovers == id && e.HasBackup {
+		hasGivenUp := e.State == Failed && e.Bytes == 0
+		if e.ID == id || e.Recovers == id && e.HasBackup && !hasGivenUp {
 			return true
 		}
 	}
 	return a.table.joining == id
 }
 
-func (a *Archive) recoverIfOrphaned(ctx context.Context, b storedBackup) error {
-	if a.Holds(b.id) {
-		return nil
-	}
-	a.table.change(func() { a.table.joining = b.id }) // before asking, in case another node has just become the leader
-	defer a.table.change(func() { a.table.joining = "" })
-	if isHeld, err := a.cfg.isHeldElsewhere(ctx, b.id); isHeld || err != nil {
+// recoverIfOrphaned recovers a backup, unless a live node holds it or it belongs to a recording.
+func (a *Archive) recoverIfOrphaned(ctx context.Context, room, id string) error {
+	b, err := listBackup(ctx, a.cfg.Store, room, id)
+	if err != nil || len(b.chunks) == 0 { // they may have been deleted since the scan
 		return err
 	}
-	if err := a.catalog.Refresh(ctx, scanLifetime); err != nil {
+	if !b.hasManifest() {
+		if a.Holds(id) {
+			return nil
+		}
+		a.table.change(func() { a.table.joining = id }) // before asking, in case another node has just become the leader
+		defer a.table.change(func() { a.table.joining = "" })
+		if isHeld, err := a.cfg.isHeldElsewhere(ctx, id); isHeld || err != nil {
+			return err
+		}
+	}
+	recordings, err := a.recordingsOf(ctx, b)
+	if err != nil {
 		return err
 	}
-	if a.catalog.hasRecovered(b.id) { // its node was lost before it had deleted the chunks
-		return a.deleteAbandoned(ctx, b.room, b.id, allLegs)
+	for i := range recordings {
+		r := &recordings[i]
+		belongs, err := b.belongsTo(ctx, r)
+		if belongs && r.State == Stored {
+			belongs, err = a.cfg.isIntactInStore(ctx, &r.Manifest)
+		}
+		if err != nil {
+			return err
+		}
+		if belongs { // its node may have been lost before it had deleted the chunks
+			if err := a.delete(ctx, r, nil, reasonSuperseded); !errors.Is(err, errNotSuperseded) {
+				return err
+			}
+			return nil
+		}
 	}
 	return a.recoverBackup(ctx, b)
 }
 
+// recordingsOf returns the local and stored recordings that have a backup's ID or recover it.
+func (a *Archive) recordingsOf(ctx context.Context, b *storedBackup) ([]record, error) {
+	if err := a.catalog.Refresh(ctx, scanLifetime); err != nil {
+		return nil, err
+	}
+	items := a.catalog.snapshot()
+	maps.DeleteFunc(items, func(_ string, item catalogItem) bool { return item.recovers != b.id })
+	if b.hasManifest() { // it may be newer than the catalog
+		items[b.id] = catalogItem{id: b.id, room: b.room, started: Time{b.newest()}}
+	}
+	list := a.table.records(func(e *entry) bool { return e.Recovers == b.id || e.ID == b.id && len(e.Parts) > 0 })
+	for i := range list {
+		delete(items, list[i].ID)
+	}
+	for _, item := range items {
+		if r, err := a.catalog.read(ctx, item); err == nil && r.State == Stored {
+			list = append(list, r)
+		} else if err != nil && !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
 // recoverBackup turns a backup into a recording, which the usual jobs then finish and store.
-func (a *Archive) recoverBackup(ctx context.Context, b storedBackup) error {
+func (a *Archive) recoverBackup(ctx context.Context, b *storedBackup) error {
 	if err := a.lockDir(); err != nil {
 		return err
 	}
-	if err := a.space.checkSpace(a.space.startReserve() + 2*b.bytes); err != nil { // finishing copies it
+	evidence, size := &backupEvidence{}, int64(0)
+	for _, c := range b.chunks {
+		evidence.Chunks = append(evidence.Chunks, c.version())
+		size += c.size
+	}
+	slices.Sort(evidence.Chunks)
+	if err := a.space.checkSpace(a.space.startReserve() + 2*size); err != nil { // finishing copies it
 		return err
 	}
-	chunks, err := listChunks(ctx, a.cfg.Store, b.room, b.id)
-	if err != nil || len(chunks) == 0 { // they may have been deleted since the scan
+	if limits, err := b.limits(ctx); err != nil {
 		return err
+	} else if limits != nil && *limits != a.cfg.limits() { // it may be of another installation
+		evidence.Limits = limits
 	}
 	id := newID()
 	dir := filepath.Join(a.cfg.Dir, id)
 	unfinished := dir + deletedSuffix // which the next start removes after a crash
 	defer os.RemoveAll(unfinished)    //nolint:errcheck // as after a crash
-	m, err := a.join(ctx, b, chunks, spoolDir(unfinished))
+	m, err := a.join(ctx, b, spoolDir(unfinished))
 	if err != nil {
 		return err
 	}
@@ -137,7 +173,7 @@ func (a *Archive) recoverBackup(ctx context.Context, b storedBackup) error {
 	m.State, m.Interrupted, m.Cause, m.Error = Finishing, true, recorder.NodeLost, ""
 	m.Parts, m.Composite, m.Store, m.Duration = []Part{}, nil, localStore, m.Ended.Sub(m.Started.Time).Milliseconds()
 	_, m.Bytes = lastWrite(unfinished, m.Started.Time)
-	r := record{Manifest: m, HasBackup: true, Unannounced: true}
+	r := record{Manifest: m, HasBackup: true, Backup: evidence, Unannounced: true}
 	if err := r.save(filepath.Join(unfinished, manifestFile)); err != nil {
 		return err
 	}
@@ -158,17 +194,17 @@ func (a *Archive) restoreEarlierLegs(ctx context.Context, dir string, r *record)
 	if r.Awaits == "" || !r.HasBackup || a.cfg.Store == nil {
 		return nil
 	}
-	chunks, err := listChunks(ctx, a.cfg.Store, r.Room, r.ID)
+	b, err := listBackup(ctx, a.cfg.Store, r.Room, r.ID)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrStore, err)
 	}
-	chunks = slices.DeleteFunc(chunks, func(c chunkID) bool { return c.leg >= len(r.Nodes)-1 })
-	if len(chunks) == 0 {
+	b.cutAtLeg(len(r.Nodes) - 1)
+	if len(b.chunks) == 0 {
 		return nil
 	}
 	joined := filepath.Join(a.cfg.Dir, newID()+deletedSuffix) // which the next start removes after a crash
 	defer os.RemoveAll(joined)                                //nolint:errcheck // as after a crash
-	m, err := a.join(ctx, storedBackup{room: r.Room, id: r.ID}, chunks, joined)
+	m, err := a.join(ctx, b, joined)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrStore, err)
 	}
@@ -199,61 +235,4 @@ func moveMissingSpools(from, to string) error {
 		}
 	}
 	return spool.SyncDir(to)
-}
-
-// join rebuilds the spool files in dir, and returns the manifest of the last chunk that it used.
-// It ends at a chunk that is damaged or missing, and names that in Omitted.
-func (a *Archive) join(ctx context.Context, b storedBackup, chunks []chunkID, dir string) (Manifest, error) {
-	m := placeholder(b.id, b.room, b.newest)
-	m.Nodes = []string{a.cfg.Node}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return m, err
-	}
-	sizes := map[string]int64{}
-	for i, c := range chunks {
-		if previous := (chunkID{c.leg, c.number - 1}); c.number > 1 && (i == 0 || chunks[i-1] != previous) {
-			m.omit("the rest of the backup, because " + previous.String() + " is missing")
-			break
-		}
-		err := a.joinChunk(ctx, &m, c, dir, sizes)
-		if errors.Is(err, errDamagedChunk) {
-			m.omit(fmt.Sprintf("the rest of the backup, because %s %v", c, err))
-			break
-		}
-		if err != nil {
-			return m, err
-		}
-	}
-	return m, spool.SyncDir(dir)
-}
-
-// joinChunk adds a chunk to the spool files in dir, and replaces m with its manifest.
-func (a *Archive) joinChunk(ctx context.Context, m *Manifest, c chunkID, dir string, sizes map[string]int64) error {
-	if err := a.space.checkStartSpace(); err != nil {
-		return err
-	}
-	object, err := a.cfg.Store.Open(ctx, m.key(c.String()))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = object.Close() }() // it was only read
-	r := newChunkReader(object)
-	h, err := r.header(m.Room, m.ID)
-	if err != nil {
-		return err
-	}
-	*m = h.Manifest
-	return r.extract(&h, dir, sizes)
-}
-
-// hasRecovered reports whether a stored recording was recovered from the backup of id.
-func (c *Catalog) hasRecovered(id string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, item := range c.items {
-		if item.recovers == id {
-			return true
-		}
-	}
-	return false
 }

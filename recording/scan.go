@@ -123,7 +123,7 @@ func (c *Catalog) scan(ctx context.Context) error {
 	for id := range unlistedLocal {
 		c.archive.hideIfGone(ctx, id)
 	}
-	return c.readAll(ctx, unread, func(m Manifest) { c.archive.restoreManifest(ctx, m) })
+	return c.readAll(ctx, unread, func(r record) { c.archive.restoreManifest(ctx, r.Manifest, r.Backup) })
 }
 
 // storedIDs returns the recordings that this node has put in its current store.
@@ -143,7 +143,7 @@ func (a *Archive) storedIDs() map[string]bool {
 // file on disk, and reports whether it is gone. The directory stays, because a deletion by another
 // node looks the same as a wrong endpoint or a lost bucket. If the objects return, a scan finds them.
 func (a *Archive) hideIfGone(ctx context.Context, id string) bool {
-	m, err := a.Info(id)
+	m, err := a.lookUp(id)
 	if err != nil {
 		return true
 	}
@@ -169,7 +169,7 @@ func (a *Archive) hideIfGone(ctx context.Context, id string) bool {
 }
 
 // restoreManifest replaces an unreadable local manifest with its copy from the store.
-func (a *Archive) restoreManifest(ctx context.Context, m Manifest) {
+func (a *Archive) restoreManifest(ctx context.Context, m Manifest, backup *backupEvidence) {
 	a.table.mu.Lock()
 	e := a.table.entries[m.ID]
 	a.table.mu.Unlock()
@@ -181,7 +181,7 @@ func (a *Archive) restoreManifest(ctx context.Context, m Manifest) {
 	}
 	defer a.table.release(e)
 	_, err := os.Stat(spoolDir(e.dir))
-	r := record{Manifest: m, KeepsSpool: err == nil}
+	r := record{Manifest: m, Backup: backup, KeepsSpool: err == nil}
 	if err := r.save(filepath.Join(e.dir, manifestFile)); err != nil {
 		a.cfg.Log.Warn("the manifest of a recording could not be written", "recording", m.ID, "err", err)
 	}

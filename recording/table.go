@@ -27,10 +27,15 @@ type entryTable struct {
 	changed chan struct{}     // closed and replaced when an entry changes
 	closed  bool
 	joining string // the ID whose backup is being recovered, or ""
+
+	deletedBytes map[reason]int64
 }
 
 func newEntryTable(log *slog.Logger) *entryTable {
-	return &entryTable{log: log, entries: make(map[string]*entry), order: make(index), active: make(map[*entry]bool), changed: make(chan struct{})}
+	return &entryTable{
+		log: log, entries: make(map[string]*entry), order: make(index), active: make(map[*entry]bool), changed: make(chan struct{}),
+		deletedBytes: map[reason]int64{reasonExpired: 0, reasonOrdered: 0, reasonEvicted: 0, reasonSuperseded: 0},
+	}
 }
 
 // entry is the in-memory state of a recording.
@@ -131,6 +136,18 @@ func (t *entryTable) recordOf(e *entry) record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return e.record
+}
+
+// records returns copies of the records of the entries that match. It calls match with t.mu held.
+func (t *entryTable) records(match func(*entry) bool) (list []record) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.entries {
+		if match(e) {
+			list = append(list, e.record)
+		}
+	}
+	return list
 }
 
 // insert adds an entry. The caller must hold t.mu.

@@ -49,7 +49,7 @@ func (m *Manifest) key(name string) string { return store.Key(m.Room, m.ID, name
 // files. For one that is stored already, it uploads what composing has changed.
 func (a *Archive) upload(ctx context.Context, e *entry) error {
 	r := a.table.recordOf(e)
-	objects, commit, keep := r.objects(), a.advance, a.cfg.KeepTime.Milliseconds()
+	objects, commit, keep := r.objects(), a.advance, a.cfg.limitsOf(&r).Time.Milliseconds()
 	isSync := r.State == Stored
 	if isSync {
 		objects, commit = r.mutableObjects(), a.table.replace
@@ -58,7 +58,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 		keep = r.Keep
 	}
 	r.State, r.Store, r.Error, r.Unsynced = Stored, a.cfg.Store.URL(r.key(manifestFile)), "", false
-	if err := (&record{Manifest: r.Manifest, Keep: keep}).save(filepath.Join(e.dir, storedFile)); err != nil {
+	if err := (&record{Manifest: r.Manifest, Keep: keep, Backup: r.Backup}).save(filepath.Join(e.dir, storedFile)); err != nil {
 		return err
 	}
 	onRetry := func(err error, next time.Duration) {
@@ -178,7 +178,7 @@ func (a *Archive) checkStore(ctx context.Context) {
 	defer cancel()
 	err := a.cfg.Store.Check(checkCtx)
 	if err == nil {
-		_, err = a.cfg.Store.Sweep(checkCtx, abandonedUploadAge)
+		_, err = a.cfg.Store.Sweep(checkCtx, abandonedUploadAge+time.Since(a.trustedNow()))
 	}
 	if err != nil && ctx.Err() == nil {
 		a.cfg.Log.Error("the recording store is unavailable; recordings stay on disk until it recovers", "err", err)

@@ -218,5 +218,5 @@ func (h *Recordings) stop(w http.ResponseWriter, r *api.Request, found record.Fo
 }
 
 func (h *Recordings) delete(w http.ResponseWriter, r *api.Request, found record.Found) error {
-	return noContent(w, h.Service.Delete(r.Context(), found))
+	return noContent(w, h.Service.Delete(r.Context(), found, r.Caller.Identity, r.Subnet()))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -172,8 +173,10 @@ func (s *Service) stopSeries(ctx context.Context, room, first string) error {
 	return nil
 }
 
-// Delete deletes a recording and ends the request that would resume it.
-func (s *Service) Delete(ctx context.Context, found Found) error {
+// Delete deletes a recording and ends the request that would resume it. It logs the identity and
+// the address of the client first, because a deletion that fails may have removed some files.
+func (s *Service) Delete(ctx context.Context, found Found, identity string, address netip.Addr) error {
+	s.log.Info("the deletion of a recording was ordered", "recording", found.ID, "room", found.Room, "by", identity, "address", address)
 	if err := found.Source.Delete(ctx, found.ID); err != nil {
 		return err
 	}

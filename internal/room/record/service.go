@@ -205,6 +205,7 @@ func (s *Service) Collect(out metrics.Sink) {
 	metrics.Gauge(out, "sluice_recordings_incomplete", "Finished recordings with missing media.", stats.Incomplete)
 	metrics.Gauge(out, "sluice_recordings_troubled", "Recordings that have failed, are damaged or are delayed by an error.", stats.Troubled)
 	metrics.Gauge(out, "sluice_recordings_backup_lag_seconds", "The most that a running recording would lose with this node's disk. 0 without --record-backup.", stats.BackupLag.Seconds())
+	metrics.CounterBy(out, "sluice_recordings_deleted_bytes_total", "Size of the recordings and backups that this node has deleted, by reason: expired, ordered, evicted or superseded.", "reason", stats.DeletedBytes)
 	if space, known := s.Archive.Space(); known {
 		metrics.Gauge(out, "sluice_recordings_space_bytes", "Disk space left for recordings, after the reserve of --record-min-free. At 0 the node refuses new ones.", space)
 	}
