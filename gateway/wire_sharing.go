@@ -15,7 +15,7 @@ import (
 
 // openSharing tells the participants of shared recordings, on their streams and by webhook.
 func openSharing(g *Gateway) (feature, error) {
-	g.attendance.Attach(g.record.Archive)
+	g.attendance.Attach(g.record.Archive, g.roomLog.Hub)
 	g.presence = presence.NewHub()
 	g.inbox = share.NewInbox(share.InboxConfig{
 		Registry: g.node.Registry, BaseURL: g.url, Log: g.log,

@@ -60,7 +60,7 @@ func (h *Presence) stream(w http.ResponseWriter, r *api.Request) error {
 		return err
 	}
 	caller := r.Caller // the stream outlives the request
-	stream.IsBarred = func(room string) bool { return h.Shared.Access.IsRevoked(caller, room) }
+	stream.IsBarred = func(room string) bool { return h.Shared.isBarred(caller, room) }
 	revoked, stopWatching := h.Sessions.Watch(r.Caller, access.NoRoom)
 	stream.Serve(w, r.Request, revoked, stopWatching)
 	return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -52,11 +53,26 @@ func (h *Shared) list(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Shared) sharedWith(caller access.Principal, after string, limit int) []share.Recording {
-	return h.Inbox.List(caller.Identity, after, limit, func(room string) bool { return h.Access.IsRevoked(caller, room) })
+	return h.Inbox.List(caller.Identity, after, limit, func(room string) bool { return h.isBarred(caller, room) })
 }
 
 func (h *Shared) mayWatch(r *api.Request, found record.Found) bool {
-	return slices.Contains(found.SharedWith, r.Caller.Identity) && !h.Access.IsRevoked(r.Caller, found.Room)
+	return slices.Contains(found.SharedWith, r.Caller.Identity) && !h.isBarred(r.Caller, found.Room)
+}
+
+// isBarred reports whether a token is kept from the recordings that a room shares with its identity.
+// Identities are global and grants are by room, so a token for other rooms is. A phone's token names
+// no rooms, and no token names the room of a call.
+func (h *Shared) isBarred(caller access.Principal, room string) bool {
+	roomGrants := []auth.Grant{auth.Publish, auth.Subscribe, auth.Record, auth.Moderate, auth.Admin}
+	if slices.ContainsFunc(roomGrants, func(g auth.Grant) bool { return caller.Allows(room, g) }) {
+		return h.Access.IsRevoked(caller, room)
+	}
+	_, isCall := access.CallOf(room)
+	if !isCall && !caller.AllowsEverywhere(auth.Call) && slices.ContainsFunc(roomGrants, caller.AllowsSomewhere) {
+		return true
+	}
+	return h.Access.IsRevoked(caller, room) || h.Access.IsIdentityRevokedIn(caller.Identity, room)
 }
 
 // sharedView is a shared recording with signed URLs for its files.

@@ -19,6 +19,7 @@ import (
 // owner, which has both the log and the recordings. The zero value ignores events until Attach.
 type Attendance struct {
 	archive atomic.Pointer[recording.Archive]
+	logs    atomic.Pointer[events.Hub]
 
 	mu    sync.Mutex           // guards rooms
 	rooms map[string]*admitted // by name
@@ -32,8 +33,11 @@ type admitted struct {
 	lastJoin   time.Time
 }
 
-// Attach sets the archive. The logs exist before it, because it reports to them as it opens.
-func (a *Attendance) Attach(archive *recording.Archive) { a.archive.Store(archive) }
+// Attach sets the archive and the logs. Those exist before it, because it reports to them as it opens.
+func (a *Attendance) Attach(archive *recording.Archive, logs *events.Hub) {
+	a.archive.Store(archive)
+	a.logs.Store(logs)
+}
 
 // AddPresent adds those who are in a room when a shared recording starts.
 func (a *Attendance) AddPresent(room string, state events.State) {
@@ -42,8 +46,12 @@ func (a *Attendance) AddPresent(room string, state events.State) {
 			a.set(room, p.Identity, p.Claimed, true)
 		}
 	}
+	isLive := map[string]bool{} // by session
+	for _, p := range state.Publications {
+		isLive[p.Session] = true
+	}
 	for _, s := range state.Sessions {
-		if takesPart(room, isPublisher(s)) {
+		if takesPart(room, isLive[s.Session]) {
 			a.set(room, s.Identity, s.Claimed, true)
 		}
 	}
@@ -57,8 +65,14 @@ func (a *Attendance) OnLogEvent(e events.Event) {
 		if json.Unmarshal(e.Data, &s) != nil {
 			return
 		}
-		if joined := e.Type == events.SessionJoined; joined && takesPart(e.Room, isPublisher(s)) || s.Cause == string(session.CauseKicked) {
+		// A session joins with its offer, and may never connect. It publishes from its first media on.
+		if joined := e.Type == events.SessionJoined; joined && takesPart(e.Room, false) || s.Cause == string(session.CauseKicked) {
 			a.set(e.Room, s.Identity, s.Claimed, joined)
+		}
+	case events.PublicationStarted:
+		var p events.Publication
+		if json.Unmarshal(e.Data, &p) == nil && access.IsUser(p.Identity) {
+			a.addPublisher(e.Room, p.Session)
 		}
 	case events.ParticipantJoined, events.ParticipantChanged, events.ParticipantLeft:
 		var p events.Participant
@@ -71,6 +85,20 @@ func (a *Attendance) OnLogEvent(e events.Event) {
 	case events.RoomEnded:
 		a.forget(e.Room, func(_, _ string) bool { return true })
 	default:
+	}
+}
+
+// addPublisher adds the user of a session. Only the session says whether its identity is proved.
+func (a *Attendance) addPublisher(room, sessionID string) {
+	logs := a.logs.Load()
+	if logs == nil {
+		return
+	}
+	state, _ := logs.State(room)
+	for _, s := range state.Sessions {
+		if s.Session == sessionID {
+			a.set(room, s.Identity, s.Claimed, true)
+		}
 	}
 }
 
@@ -132,7 +160,5 @@ func takesPart(room string, publishes bool) bool {
 	_, isCall := access.CallOf(room)
 	return isCall || publishes
 }
-
-func isPublisher(s events.Session) bool { return s.Role == string(session.RolePublisher) }
 
 func mayPublish(p events.Participant) bool { return slices.Contains(p.Grants, string(auth.Publish)) }
