@@ -38,7 +38,13 @@ func worldOf(t testing.TB) *world {
 // if a goroutine is left at the end.
 func Run(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	start := time.Now().Truncate(time.Second).Add(time.Second)
+	RunAt(t, time.Now().Truncate(time.Second).Add(time.Second), test)
+}
+
+// RunAt is like Run with a clock that starts at a time after the year 2000. Successive calls
+// may go back in time.
+func RunAt(t *testing.T, start time.Time, test func(*testing.T)) {
+	t.Helper()
 	w := startWatchdog(t.Name())
 	defer w.stop()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ package simstore
 
 import (
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -14,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +33,8 @@ type Server struct {
 
 	t      testing.TB
 	server *storetest.Server
+	proxy  http.Handler
+	path   string // of the bucket and the prefix
 }
 
 // tempDirRecorder remembers the directory in which storetest keeps its buckets.
@@ -53,7 +57,8 @@ func Start(t testing.TB) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := &Server{AccessKey: server.AccessKey, SecretKey: server.SecretKey, Dir: filepath.Join(root.dir, target.Path), t: t, server: server, path: target.Path}
+	s.proxy = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		proxy := &httputil.ReverseProxy{
 			Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true},
 			Rewrite: func(p *httputil.ProxyRequest) {
@@ -61,17 +66,36 @@ func Start(t testing.TB) *Server {
 				p.Out = signer.SignV4(*p.Out, server.AccessKey, server.SecretKey, "", "us-east-1")
 			},
 			ModifyResponse: func(resp *http.Response) error { return dateObject(root.dir, r, resp) },
+			ErrorLog:       slog.NewLogLogger(slog.DiscardHandler, slog.LevelError), // it would report injected faults
 			ErrorHandler:   func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 		}
 		proxy.ServeHTTP(w, r)
+	})
+	s.URL = s.NewEndpoint().URL
+	return s
+}
+
+// Endpoint is an address of a Server, with which a test can cut off a single node.
+type Endpoint struct {
+	URL string
+	// Down makes the endpoint close each connection without a response.
+	Down atomic.Bool
+}
+
+// NewEndpoint listens on a further address until the test ends. Call it outside of virtual time.
+func (s *Server) NewEndpoint() *Endpoint {
+	e := &Endpoint{}
+	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if e.Down.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		s.proxy.ServeHTTP(w, r)
 	}))
 	front.Config.SetKeepAlivesEnabled(false)
 	front.Start()
-	t.Cleanup(front.Close)
-	return &Server{
-		URL: front.URL + target.Path, AccessKey: server.AccessKey, SecretKey: server.SecretKey,
-		Dir: filepath.Join(root.dir, target.Path), t: t, server: server,
-	}
+	s.t.Cleanup(front.Close)
+	e.URL = front.URL + s.path
+	return e
 }
 
 // dateObject gives an object that was just written the time at which the client signed the request.
@@ -96,6 +120,9 @@ func (s *Server) Fail(match func(storetest.Request) bool) {
 		return storetest.Pass
 	})
 }
+
+// Inject is like Fail with a choice of faults. storetest.Stall would stop virtual time.
+func (s *Server) Inject(hook func(storetest.Request) storetest.Fault) { s.server.Inject(hook) }
 
 // Any matches every request.
 func Any(storetest.Request) bool { return true }
