@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"net/url"
 	"strings"
 	"time"
@@ -25,9 +26,9 @@ func (s *Store) Walk(ctx context.Context, room, id string, visit func(Listed) er
 	if id != "" {
 		prefix += segment(room) + "/" + segment(id) + "/"
 	}
-	for o := range s.core.ListObjectsIter(ctx, s.loc.bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
-		if o.Err != nil {
-			return fmt.Errorf("list objects: %w", classifyError(o.Err))
+	for o, err := range s.objects(ctx, prefix) {
+		if err != nil {
+			return fmt.Errorf("list objects: %w", err)
 		}
 		key, err := url.PathUnescape(strings.TrimPrefix(o.Key, s.loc.prefix))
 		p := strings.Split(key, "/")
@@ -41,14 +42,69 @@ func (s *Store) Walk(ctx context.Context, room, id string, visit func(Listed) er
 	return ctx.Err() // a cancelled listing may end without an error
 }
 
+// objects yields the objects with a prefix. After a transient error it continues behind the last one.
+func (s *Store) objects(ctx context.Context, prefix string) iter.Seq2[minio.ObjectInfo, error] {
+	return func(yield func(minio.ObjectInfo, error) bool) {
+		opts := minio.ListObjectsOptions{Prefix: prefix, Recursive: true}
+		for done := false; !done; {
+			err := s.cfg.retryRead(ctx, func() error {
+				start := opts.StartAfter
+				for o := range s.core.ListObjectsIter(ctx, s.loc.bucket, opts) {
+					if o.Err != nil && opts.StartAfter == start {
+						return classifyError(o.Err)
+					} else if o.Err != nil {
+						return nil //nolint:nilerr // it has made progress, so the next page gets attempts of its own
+					}
+					if !yield(o, nil) {
+						break
+					}
+					opts.StartAfter = o.Key
+				}
+				done = true
+				return nil
+			})
+			if err != nil {
+				yield(minio.ObjectInfo{}, err)
+				return
+			}
+		}
+	}
+}
+
+// IDs returns the IDs for which a room has objects, without listing those.
+func (s *Store) IDs(ctx context.Context, room string) (ids []string, err error) {
+	prefix := s.loc.prefix + segment(room) + "/"
+	err = s.cfg.retryRead(ctx, func() error {
+		ids = nil
+		for o := range s.core.ListObjectsIter(ctx, s.loc.bucket, minio.ListObjectsOptions{Prefix: prefix}) {
+			if o.Err != nil {
+				return classifyError(o.Err)
+			}
+			escaped, isPrefix := strings.CutSuffix(strings.TrimPrefix(o.Key, prefix), "/")
+			if id, err := url.PathUnescape(escaped); err == nil && isPrefix {
+				ids = append(ids, id)
+			}
+		}
+		return ctx.Err() // a cancelled listing may end without an error
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list objects: %w", err)
+	}
+	return ids, nil
+}
+
 // Get returns up to limit bytes of an object. If there is none, the error is fs.ErrNotExist.
 func (s *Store) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
-	body, _, _, err := s.core.GetObject(ctx, s.loc.bucket, s.fullKey(key), minio.GetObjectOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("get %s: %w", key, classifyError(err))
-	}
-	defer body.Close()
-	data, err := io.ReadAll(io.LimitReader(body, limit))
+	var data []byte
+	err := s.cfg.retryRead(ctx, func() error {
+		body, _, _, err := s.core.GetObject(ctx, s.loc.bucket, s.fullKey(key), minio.GetObjectOptions{})
+		if err != nil {
+			return classifyError(err)
+		}
+		defer body.Close()
+		data, err = io.ReadAll(io.LimitReader(body, limit))
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("get %s: %w", key, err)
 	}

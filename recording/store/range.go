@@ -10,15 +10,19 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// ReadRange fills b from an offset in an object, with one request. If there is no such object, the
-// error matches fs.ErrNotExist.
+// ReadRange fills b from an offset in an object, with one request that is repeated after a transient
+// error. If there is no such object, the error matches fs.ErrNotExist.
 func (s *Store) ReadRange(ctx context.Context, key string, b []byte, offset int64) error {
-	body, err := s.getRange(ctx, key, minio.GetObjectOptions{}, offset, offset+int64(len(b))-1)
+	err := s.cfg.retryRead(ctx, func() error {
+		body, err := s.getRange(ctx, key, minio.GetObjectOptions{}, offset, offset+int64(len(b))-1)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		_, err = io.ReadFull(body, b)
+		return err
+	})
 	if err != nil {
-		return fmt.Errorf("read %s: %w", key, err)
-	}
-	defer body.Close()
-	if _, err := io.ReadFull(body, b); err != nil {
 		return fmt.Errorf("read %s: %w", key, err)
 	}
 	return nil

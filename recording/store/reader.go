@@ -18,21 +18,24 @@ type Reader struct {
 	Type    string
 	ModTime time.Time
 
-	get  func(from, to int64) (io.ReadCloser, error) // the range is inclusive
-	body io.ReadCloser                               // nil if no response is open
-	at   int64                                       // offset of the next byte
-	left int64                                       // bytes remaining in body
+	get   func(from, to int64) (io.ReadCloser, error) // the range is inclusive
+	retry func(read func() error) error
+	body  io.ReadCloser // nil if no response is open
+	at    int64         // offset of the next byte
+	left  int64         // bytes remaining in body
 }
 
-const (
-	window          = 8 * mib // bytes per range request; a seek discards the rest
-	maxReadAttempts = 3       // consecutive attempts that return no data
-)
+const window = 8 * mib // bytes per range request; a seek discards the rest
 
 // Open returns a Reader for an object. Its reads also use ctx. If there is no such
 // object, the error matches fs.ErrNotExist.
 func (s *Store) Open(ctx context.Context, key string) (*Reader, error) {
-	info, err := s.stat(ctx, key, minio.StatObjectOptions{})
+	retry := func(read func() error) error { return s.cfg.retryRead(ctx, read) }
+	var info minio.ObjectInfo
+	err := retry(func() (err error) {
+		info, err = s.stat(ctx, key, minio.StatObjectOptions{})
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", key, err)
 	}
@@ -43,7 +46,7 @@ func (s *Store) Open(ctx context.Context, key string) (*Reader, error) {
 		}
 		return s.getRange(ctx, key, opts, from, to)
 	}
-	return &Reader{Size: info.Size, ETag: info.ETag, Type: info.ContentType, ModTime: info.LastModified, get: get}, nil
+	return &Reader{Size: info.Size, ETag: info.ETag, Type: info.ContentType, ModTime: info.LastModified, get: get, retry: retry}, nil
 }
 
 // Read implements io.Reader. It repeats the request if the connection breaks.
@@ -51,18 +54,15 @@ func (r *Reader) Read(b []byte) (int, error) {
 	if r.at >= r.Size {
 		return 0, io.EOF
 	}
-	var failed error
-	for range maxReadAttempts {
-		n, err := r.read(b)
+	var n int
+	err := r.retry(func() (err error) {
+		n, err = r.read(b)
 		if n > 0 || len(b) == 0 {
-			return n, nil // the next Read retries after an error
+			return nil // the next Read retries after an error
 		}
-		failed = err
-		if _, refused := errors.AsType[*RefusedError](err); refused || errors.Is(err, context.Canceled) {
-			break
-		}
-	}
-	return 0, failed
+		return err
+	})
+	return n, err
 }
 
 func (r *Reader) read(b []byte) (int, error) {

@@ -55,7 +55,7 @@ func Open(cfg Config) (*Store, error) {
 	}
 	core, err := minio.NewCore(at.endpoint.Host, &minio.Options{
 		Creds: creds, Secure: at.endpoint.Scheme == "https", Transport: transport, Region: cfg.Region,
-		MaxRetries: 1, // callers do their own retries
+		MaxRetries: 1, // see Config.backoff and Config.retryRead
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the store: %w", err)
