@@ -15,6 +15,7 @@ var broadcast = shape{fps: 38, frameSize: 1, codec: small.codec}
 
 func (n *testNode) clearCaches() {
 	n.lister.cache.clear()
+	n.lister.stored.clear()
 	n.fetcher.indexes.clear()
 	n.playlists.clear()
 	n.timelines.clear()

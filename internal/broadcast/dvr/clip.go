@@ -50,6 +50,9 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := v.checkEnd(s, to); err != nil {
+		return nil, err
+	}
 	entries, _, err := v.entries(ctx, s, from, to)
 	if err != nil {
 		return nil, err
@@ -59,8 +62,8 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 		return nil, errEmpty
 	}
 	b := newClipBuilder(entries[start:], from, to)
-	count := b.countFrames(entries)
-	if err := v.charge(clipMemory + count*frameMemory); err != nil {
+	count, buffers := b.countFrames(entries), v.service.fetcher.newClipBuffers(entries)
+	if err := v.charge(clipMemory + buffers.memory() + count*frameMemory); err != nil {
 		return nil, err
 	}
 	b.movie.Samples = make([]frames.Sample, 0, count)
@@ -71,7 +74,7 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 			if err != nil {
 				return nil, err
 			}
-			b.movie.Sources = append(b.movie.Sources, chunkReader{ctx, v.service.fetcher, v.series, *e.chunk, x.mediaSize})
+			b.movie.Sources = append(b.movie.Sources, &chunkReader{ctx, v.service.fetcher, v.series, *e.chunk, x.mediaSize, buffers})
 		}
 		n := e.Number - e.chunk.first
 		if n < 0 || n >= len(x.pieces) || len(b.movie.Sources) > math.MaxUint16 || !b.add(entry{&x.pieces[n], e.chunk, x}) {
@@ -230,28 +233,4 @@ func (b *clipBuilder) finish() (*Clip, error) {
 		return nil, fmt.Errorf("dvr: lay out a clip: %w", err)
 	}
 	return &Clip{From: m.Created, To: b.end.time(), Size: size, movie: m}, nil
-}
-
-// chunkReader reads a chunk's media file without a cache, which a clip would only flush.
-type chunkReader struct {
-	ctx     context.Context //nolint:containedctx // io.ReaderAt takes none
-	fetcher *fetcher
-	series  series
-	chunk   heldChunk
-	size    int64
-}
-
-// ReadAt implements io.ReaderAt.
-func (r chunkReader) ReadAt(b []byte, offset int64) (n int, err error) {
-	for n < len(b) {
-		size := int(min(int64(len(b)-n), r.size-offset-int64(n), blockSize))
-		if size <= 0 {
-			return n, io.EOF
-		}
-		if err := r.fetcher.readMedia(r.ctx, r.series, r.chunk, b[n:n+size], offset+int64(n)); err != nil {
-			return n, err
-		}
-		n += size
-	}
-	return n, nil
 }

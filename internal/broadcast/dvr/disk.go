@@ -31,6 +31,8 @@ type disk struct {
 	reads   semaphore
 	changed *workset.Set // folders, as SERIES/DAY, that have gained or lost a closed chunk
 
+	versions folderVersions
+
 	dirs sync.Mutex // keeps a directory from being removed before its first file exists
 }
 
@@ -154,6 +156,7 @@ func (d *disk) readMedia(ctx context.Context, s series, c chunk, b []byte, offse
 // remove deletes a closed chunk. Its index goes last, so that a crash leaves no file unlisted.
 func (d *disk) remove(s series, c chunk) error {
 	f := c.folder(s)
+	d.versions.change(f)
 	defer d.noteChange(f)
 	return d.removeFiles(f, d.path(f, c.mediaName()+store.NoteSuffix), d.path(f, c.mediaName()), d.path(f, c.name()))
 }

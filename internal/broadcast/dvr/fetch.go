@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -25,9 +26,11 @@ const (
 )
 
 const (
-	// blockSize is the most media that is read at once, in bytes.
+	// blockSize is the most media that is read from another node at once, in bytes.
 	blockSize    = 512 << 10
 	fetchTimeout = 10 * time.Second
+	// slowFetchTimeout is that of a last attempt at more than a block, for a slow link to the store.
+	slowFetchTimeout = 35 * time.Second
 	// maxIndexLoads limits the indexes that are being read from nodes, and those from the store.
 	maxIndexLoads = 16
 
@@ -103,7 +106,7 @@ func (f *fetcher) indexWithTables(ctx context.Context, s series, c heldChunk) (*
 		loads = f.storeLoads
 	}
 	var x *index
-	err := f.fetch(ctx, c, func(ctx context.Context, holder string) (err error) {
+	err := f.fetch(ctx, c, false, func(ctx context.Context, holder string) (err error) {
 		if err := loads.acquire(ctx); err != nil {
 			return err
 		}
@@ -127,20 +130,25 @@ func (f *fetcher) indexWithTables(ctx context.Context, s series, c heldChunk) (*
 	return x, nil
 }
 
-// readMedia fills b, of at most blockSize bytes, from an offset in a chunk's media file.
+// readMedia fills b from an offset in a chunk's media file.
 func (f *fetcher) readMedia(ctx context.Context, s series, c heldChunk, b []byte, offset int64) error {
-	return f.fetch(ctx, c, func(ctx context.Context, holder string) (err error) {
+	return f.fetch(ctx, c, len(b) > blockSize, func(ctx context.Context, holder string) error {
 		switch holder {
 		case f.self:
 			return f.disk.readMedia(ctx, s, c.chunk, b, offset)
 		case storeName:
 			return f.store.ReadRange(ctx, storeKey(c.folder(s), c.mediaName()), b, offset)
 		}
-		query := chunkQuery(s, c.chunk)
-		query.Set("offset", strconv.FormatInt(offset, 10))
-		query.Set("size", strconv.Itoa(len(b)))
-		_, err = f.fetchFrom(ctx, holder, pathMedia, query, b)
-		return err
+		query, at := chunkQuery(s, c.chunk), offset
+		for block := range slices.Chunk(b, blockSize) {
+			query.Set("offset", strconv.FormatInt(at, 10))
+			query.Set("size", strconv.Itoa(len(block)))
+			if _, err := f.fetchFrom(ctx, holder, pathMedia, query, block); err != nil {
+				return err
+			}
+			at += blockSize
+		}
+		return nil
 	})
 }
 
@@ -154,11 +162,16 @@ func (f *fetcher) block(ctx context.Context, s series, c heldChunk, e extent) ([
 
 // fetch calls read for the holder of a chunk. If that fails it tries the store, to which the
 // chunk may have moved.
-func (f *fetcher) fetch(ctx context.Context, c heldChunk, read func(ctx context.Context, holder string) error) error {
+func (f *fetcher) fetch(ctx context.Context, c heldChunk, isLarge bool, read func(ctx context.Context, holder string) error) error {
 	try := func(holder string) error {
-		limited, cancel := context.WithTimeout(ctx, fetchTimeout)
-		defer cancel()
-		err := read(limited, holder)
+		timeouts := []time.Duration{fetchTimeout}
+		if holder == storeName {
+			timeouts = append(timeouts, fetchTimeout)
+		}
+		if holder == storeName && isLarge {
+			timeouts = append(timeouts, slowFetchTimeout)
+		}
+		err := retryStalled(ctx, timeouts, func(ctx context.Context) error { return read(ctx, holder) })
 		switch {
 		case err == nil:
 			return nil
@@ -167,11 +180,10 @@ func (f *fetcher) fetch(ctx context.Context, c heldChunk, read func(ctx context.
 		case errors.Is(err, fs.ErrNotExist):
 			return errGone
 		}
-		f.log.Debug("a chunk of a room's past was not read", "holder", holder, "err", err)
 		if holder == storeName {
-			return errStore
+			return fmt.Errorf("%w (%w)", errStore, err)
 		}
-		return errUnreachable(holder)
+		return fmt.Errorf("%w (%w)", errUnreachable(holder), err)
 	}
 	err := try(c.holder)
 	if err != nil && ctx.Err() == nil && f.store != nil && c.holder != storeName {
@@ -180,6 +192,28 @@ func (f *fetcher) fetch(ctx context.Context, c heldChunk, read func(ctx context.
 		}
 	}
 	return err
+}
+
+// retryStalled calls request with each timeout in turn, until it ends in time. Package store repeats
+// the requests that fail, but waits for minutes for one that stalls.
+func retryStalled(ctx context.Context, timeouts []time.Duration, request func(context.Context) error) (err error) {
+	for _, timeout := range timeouts {
+		limited, cancel := context.WithTimeout(ctx, timeout)
+		err = request(limited)
+		hasStalled := err != nil && limited.Err() != nil && ctx.Err() == nil
+		cancel()
+		if !hasStalled {
+			break
+		}
+	}
+	return err
+}
+
+// logBrokenDownload reports a failed read for a response that has begun, and so cannot name the cause.
+func (f *fetcher) logBrokenDownload(ctx context.Context, s series, err error) {
+	if ctx.Err() == nil {
+		f.log.Warn("a DVR download ended early, because its media could not be read", "room", s.room, "err", err)
+	}
 }
 
 func chunkQuery(s series, c chunk) url.Values {

@@ -96,7 +96,7 @@ func (v View) chunkWith(ctx context.Context, id chunkID, piece int) (heldChunk, 
 	if err != nil {
 		return c, nil, err
 	}
-	x, err := v.service.fetcher.index(ctx, v.series, c)
+	x, err := v.index(ctx, &c)
 	return c, x, err
 }
 
@@ -119,6 +119,7 @@ func (r *blockReader) ReadAt(b []byte, offset int64) (n int, err error) {
 		at := offset + int64(n)
 		if at < r.start || at >= r.start+int64(len(r.block)) {
 			if err := r.load(at - at%blockSize); err != nil {
+				r.fetcher.logBrokenDownload(r.ctx, r.series, err)
 				return n, err
 			}
 		}

@@ -1,6 +1,7 @@
 package dvr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -18,8 +19,8 @@ import (
 const (
 	pathList = "/node/dvr/list" // a wire format, as is holding
 
-	// How long a listing is reused: of the store or of a past day, of a day that may still grow,
-	// and of a store that has failed.
+	// How long a listing is reused: of today in the store or of a past day on the nodes, of a day
+	// that may still grow on the nodes, and after a failure.
 	listingLifetime = time.Minute
 	openLifetime    = time.Second
 	failureLifetime = 10 * time.Second
@@ -40,15 +41,18 @@ type heldChunk struct {
 
 // listing is what is known about some folders of a series. It is shared and must not be modified.
 type listing struct {
-	chunks      []heldChunk
-	open        []stream // those that may get more pieces
-	unreachable []string // the nodes, and the store, whose chunks are missing
+	chunks   []heldChunk
+	open     []stream // those that may get more pieces
+	absent   absences
+	versions map[string]string // of one folder, by the nodes that have responded
 }
 
 // holding is a node's part of a listing.
 type holding struct {
 	Chunks []string `json:"chunks"`
 	Open   []string `json:"open"`
+	// Version changes when a chunk leaves the folder. Older nodes send none.
+	Version string `json:"version,omitempty"`
 }
 
 // lister lists the chunks of all nodes and of the store. It is safe for concurrent use.
@@ -57,31 +61,57 @@ type lister struct {
 	rpc     *noderpc.RPC
 	disk    *disk
 	writers *writers
-	store   *store.Store // nil without one
-	cache   *cache[listingKey, listing]
+	store   *store.Store            // nil without one
+	cache   *cache[folder, listing] // of the nodes
+	stored  *cache[folder, storeListing]
 }
 
-type listingKey struct {
-	folder
-	inStore bool
+// apply forgets the listings that a registry change has outdated.
+func (l *lister) apply(c cluster.Change) {
+	switch {
+	case c.Kind == cluster.MemberChanged, c.Kind == cluster.Reloaded: // a node's chunks may have come or gone
+		l.cache.clear()
+		l.stored.clear()
+	case c.Kind == cluster.RoomUpdated && c.Before != nil && c.Before.DVR != nil && c.Room.DVR != nil && c.Room.DVR.Keep > c.Before.DVR.Keep:
+		l.stored.forget(func(f folder) bool { return f.room == c.Room.Name }) // they would show what has expired
+	}
 }
 
 // list returns the listings of the days that have chunks between two times.
 func (l *lister) list(ctx context.Context, s series, from, to millis) ([]listing, error) {
-	var keys []listingKey
+	var folders []folder
 	for at := from.add(-chunkLength - maxPieceLength).time().Truncate(day); !at.After(to.time()); at = at.Add(day) {
-		f := folder{s, millisOf(at).day()}
-		keys = append(keys, listingKey{f, false})
-		if l.store != nil {
-			keys = append(keys, listingKey{f, true})
-		}
+		folders = append(folders, folder{s, millisOf(at).day()})
 	}
-	parts := make([]listing, len(keys))
-	err := forEach(ctx, len(keys), maxListings, func(i int) (err error) {
-		parts[i], err = l.get(ctx, keys[i])
+	nodes := make([]listing, len(folders))
+	err := forEach(ctx, len(folders), maxListings, func(i int) (err error) {
+		nodes[i], err = l.ofNodes(ctx, folders[i])
 		return err
 	})
-	return parts, errors.Join(err, ctx.Err())
+	if err != nil || l.store == nil {
+		return nodes, err
+	}
+	var storedDays func() ([]string, error)
+	if len(folders) > 2 {
+		once, turn := sync.OnceValues(func() ([]string, error) { return l.storedDays(ctx, s) }), make(semaphore, 1)
+		storedDays = func() ([]string, error) {
+			if err := turn.acquire(ctx); err != nil { // waiting inside once would stop virtual time
+				return nil, err
+			}
+			defer turn.release()
+			return once()
+		}
+	}
+	stored := make([]listing, len(folders))
+	err = forEach(ctx, len(folders), maxListings, func(i int) (err error) {
+		stored[i], err = l.ofStore(ctx, folders[i], nodes[i], storedDays)
+		return err
+	})
+	return append(nodes, stored...), err
+}
+
+func sortChunks(list []heldChunk) {
+	slices.SortStableFunc(list, func(a, b heldChunk) int { return compareChunks(a.chunk, b.chunk) })
 }
 
 func countChunks(parts []listing) (count int) {
@@ -96,7 +126,7 @@ func merge(parts []listing) (all listing) {
 	all.chunks = make([]heldChunk, 0, countChunks(parts))
 	for _, part := range parts {
 		all.chunks, all.open = append(all.chunks, part.chunks...), append(all.open, part.open...)
-		all.unreachable = append(all.unreachable, part.unreachable...)
+		all.absent = append(all.absent, part.absent...)
 	}
 	// Of two copies of a chunk the longer one counts, and then that of a node.
 	slices.SortStableFunc(all.chunks, func(a, b heldChunk) int {
@@ -106,56 +136,64 @@ func merge(parts []listing) (all listing) {
 		return b.count - a.count
 	})
 	all.chunks = slices.CompactFunc(all.chunks, func(a, b heldChunk) bool { return a.chunkID == b.chunkID })
-	slices.Sort(all.unreachable)
-	all.unreachable = slices.Compact(all.unreachable)
 	return all
 }
 
 // find returns a chunk for reading its piece with a number. Another node's playlist may
 // name a piece that this node's listing does not have yet, so it then waits for the next one.
 func (l *lister) find(ctx context.Context, s series, id chunkID, number int) (found heldChunk, err error) {
-	var unreachable []string
-	look := func(inStore bool) error {
-		part, err := l.get(ctx, listingKey{folder{s, id.from.day()}, inStore})
-		unreachable = append(unreachable, part.unreachable...)
-		i, _ := slices.BinarySearchFunc(part.chunks, chunk{chunkID: id}, func(a heldChunk, b chunk) int { return compareChunks(a.chunk, b) })
-		for ; i < len(part.chunks) && part.chunks[i].chunkID == id; i++ {
-			if part.chunks[i].count > found.count {
-				found = part.chunks[i]
-			}
-		}
-		return err
-	}
-	err = look(false)
-	if err == nil && found.count == 0 && l.store != nil {
-		err = look(true)
-	}
-	if mayGrow := time.Since(id.from.time()) < 2*chunkLength; err == nil && number >= found.count && mayGrow && l.node.Clustered() {
-		err = errors.Join(retry.Sleep(ctx, openLifetime), look(false))
-	}
-	switch {
-	case err != nil || found.count > 0:
+	found, err = l.locate(ctx, s, id)
+	if mayGrow := time.Since(id.from.time()) < 2*chunkLength; number < found.count || !mayGrow || !l.node.Clustered() {
 		return found, err
-	case len(unreachable) > 0:
-		return found, missing(unreachable)
 	}
-	return found, errGone
+	if err := retry.Sleep(ctx, openLifetime); err != nil {
+		return found, err
+	}
+	return l.locate(ctx, s, id)
 }
 
-func (l *lister) get(ctx context.Context, key listingKey) (listing, error) {
-	return l.cache.get(ctx, key, func() (loaded[listing], error) { return l.load(ctx, key), ctx.Err() })
+// locate returns the longest copy of a chunk on a node, or else that in the store.
+func (l *lister) locate(ctx context.Context, s series, id chunkID) (found heldChunk, err error) {
+	f := folder{s, id.from.day()}
+	nodes, err := l.ofNodes(ctx, f)
+	found = nodes.longest(id)
+	var stored listing
+	if err == nil && found.count == 0 && l.store != nil {
+		stored, err = l.ofStore(ctx, f, nodes, nil)
+		found = stored.longest(id)
+	}
+	if err != nil || found.count > 0 {
+		return found, err
+	}
+	return found, cmp.Or(slices.Concat(nodes.absent, stored.absent).check(id.from, id.from+1), errGone)
 }
 
-func (l *lister) load(ctx context.Context, key listingKey) loaded[listing] {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	load := l.loadFromNodes
-	if key.inStore {
-		load = l.loadFromStore
+// relocate is like locate, for a chunk that has left the node on which it was listed.
+func (l *lister) relocate(ctx context.Context, s series, c heldChunk) (heldChunk, error) {
+	l.cache.forget(func(f folder) bool { return f == c.folder(s) })
+	return l.locate(ctx, s, c.chunkID)
+}
+
+// longest returns the longest copy of a chunk. Its count is 0 if there is none.
+func (l listing) longest(id chunkID) (found heldChunk) {
+	i, _ := slices.BinarySearchFunc(l.chunks, chunk{chunkID: id}, func(a heldChunk, b chunk) int { return compareChunks(a.chunk, b) })
+	for ; i < len(l.chunks) && l.chunks[i].chunkID == id; i++ {
+		if l.chunks[i].count > found.count {
+			found = l.chunks[i]
+		}
 	}
-	result, lifetime := load(ctx, key.folder)
-	slices.SortStableFunc(result.chunks, func(a, b heldChunk) int { return compareChunks(a.chunk, b.chunk) })
-	return loaded[listing]{result, len(result.chunks) * listedMemory, lifetime}
+	return found
+}
+
+// ofNodes returns what all nodes have in a folder.
+func (l *lister) ofNodes(ctx context.Context, f folder) (listing, error) {
+	return l.cache.get(ctx, f, func() (loaded[listing], error) {
+		limited, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
+		result, lifetime := l.loadFromNodes(limited, f)
+		sortChunks(result.chunks)
+		return loaded[listing]{result, len(result.chunks) * listedMemory, lifetime}, ctx.Err()
+	})
 }
 
 func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, lifetime time.Duration) {
@@ -163,8 +201,10 @@ func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, l
 	if millisOf(time.Now().Add(-3*chunkLength)).day() <= f.day {
 		lifetime = openLifetime
 	}
-	holdings, silent := noderpc.Gather[holding](ctx, l.rpc, pathList, url.Values{"series": {f.seriesName()}, "day": {f.day}})
-	if own, err := l.holding(ctx, f); err == nil {
+	members := l.node.Registry.Members()
+	own, err := l.holding(ctx, f) // first, because a silent node uses up the time
+	holdings, silent := noderpc.GatherFrom[holding](ctx, l.rpc, members, pathList, url.Values{"series": {f.seriesName()}, "day": {f.day}})
+	if err == nil {
 		holdings[l.node.ID] = own
 	} else {
 		silent = append(silent, l.node.ID)
@@ -172,16 +212,20 @@ func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, l
 	if len(silent) > 0 {
 		lifetime = min(lifetime, failureLifetime)
 	}
-	result.unreachable = silent
-	for _, m := range l.node.Registry.Members() {
+	for _, m := range members {
 		if m.State == cluster.Dead && m.Node != l.node.ID {
-			result.unreachable = append(result.unreachable, m.Node)
+			silent = append(silent, m.Node)
 		}
 	}
+	for _, id := range silent {
+		result.absent = append(result.absent, absenceFrom(id, f))
+	}
+	result.versions = make(map[string]string, len(holdings))
 	for id, h := range holdings {
+		result.versions[id] = h.Version
 		for _, name := range h.Chunks {
 			if c, ok := parseChunk(name); ok {
-				result.chunks = append(result.chunks, heldChunk{c, id})
+				result.chunks = append(result.chunks, heldChunk{chunk: c, holder: id})
 			}
 		}
 		for _, name := range h.Open {
@@ -193,23 +237,11 @@ func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, l
 	return result, lifetime
 }
 
-func (l *lister) loadFromStore(ctx context.Context, f folder) (result listing, lifetime time.Duration) {
-	err := l.store.Walk(ctx, f.seriesName(), f.day, func(o store.Listed) error {
-		if c, ok := parseChunk(o.Name); ok {
-			result.chunks = append(result.chunks, heldChunk{c, storeName})
-		}
-		return nil
-	})
-	if err != nil {
-		return listing{unreachable: []string{storeName}}, failureLifetime
-	}
-	return result, listingLifetime
-}
-
 // holding returns what this node has in a folder.
 func (l *lister) holding(ctx context.Context, f folder) (h holding, err error) {
 	open, streams := l.writers.unfinished(f.series) // first, because the chunk may be closed meanwhile
 	chunks, err := l.disk.list(ctx, f)
+	h.Version = l.disk.versions.of(f) // last, so that it covers every chunk that has left
 	if open.count > 0 && open.folder(f.series) == f {
 		chunks = append(chunks, open)
 	}

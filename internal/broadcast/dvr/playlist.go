@@ -3,6 +3,7 @@ package dvr
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -103,6 +104,9 @@ func (v View) playlist(ctx context.Context, r Range, only *stream, rendition str
 	}
 	return shared(ctx, v, v.service.playlists, key, func(ctx context.Context, v View) (*hls.Response, int, error) {
 		w, err := v.window(ctx, key.from, key.to, only)
+		if err == nil {
+			err = v.checkEnd(w.span, w.to)
+		}
 		if err != nil {
 			return nil, 0, err
 		}
@@ -133,17 +137,20 @@ func (v View) window(ctx context.Context, from, to millis, only *stream) (window
 	switch {
 	case from == 0 && to == 0:
 		s, err := v.last(ctx, v.now.add(-maxPlaylistLength), only)
-		if err != nil {
+		if errors.Is(err, errEmpty) {
 			s, err = v.last(ctx, v.cutoff, only)
-		} else if v.now.sub(s.to) > time.Minute {
+		} else if err == nil && v.now.sub(s.to) > time.Minute {
 			s, err = v.last(ctx, s.to.add(-maxPlaylistLength), only)
+		}
+		if err == nil && !s.hasFirstPiece() {
+			err = v.checkStart(s, s.to.add(-maxPlaylistLength))
 		}
 		return window{s, s.to.add(-maxPlaylistLength), math.MaxInt64}, err
 	case from == 0:
 		from = to.add(-maxPlaylistLength)
 	case to == 0:
 		s, err := v.first(ctx, from, from.add(maxPlaylistLength), only)
-		if err != nil {
+		if errors.Is(err, errEmpty) {
 			s, err = v.first(ctx, from, math.MaxInt64, only)
 		}
 		if err != nil {

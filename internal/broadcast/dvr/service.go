@@ -104,7 +104,7 @@ func New(cfg Config) *Service {
 	s.supervisor = &supervisor{cfg: cfg, writers: s.writers, uploader: s.uploader, changed: changed, reported: map[string]roomState{}, packaged: map[string]Cause{}}
 	s.lister = &lister{
 		node: cfg.Node, rpc: cfg.RPC, disk: disk, writers: s.writers, store: cfg.Store,
-		cache: newCache[listingKey, listing](listingCache, caches.Part(memory.HLS)),
+		cache: newCache[folder, listing](listingCache, caches.Part(memory.HLS)), stored: newCache[folder, storeListing](listingCache, caches.Part(memory.HLS)),
 	}
 	s.fetcher = &fetcher{
 		self: cfg.Node.ID, rpc: cfg.RPC, disk: disk, store: cfg.Store, log: cfg.Log,
@@ -191,6 +191,7 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		case <-ticker.C:
 			s.lister.cache.expire()
+			s.lister.stored.expire()
 			s.fetcher.indexes.expire()
 			s.fetcher.blocks.expire()
 			s.playlists.expire()
@@ -213,6 +214,7 @@ func (s *Service) Pending() int {
 
 // Apply receives a registry change. It does not block.
 func (s *Service) Apply(c cluster.Change) {
+	s.lister.apply(c)
 	switch c.Kind {
 	case cluster.RoomCreated, cluster.RoomUpdated, cluster.RoomDeleted:
 		if c.Room != nil && c.Room.DVR != nil {
@@ -224,10 +226,7 @@ func (s *Service) Apply(c cluster.Change) {
 		}
 	case cluster.OwnerChanged:
 		s.supervisor.changed.Add(c.Owner.Room)
-	case cluster.MemberChanged: // its chunks may have come or gone
-		s.lister.cache.clear()
 	case cluster.Reloaded:
-		s.lister.cache.clear()
 		for _, info := range s.supervisor.cfg.Rooms.List() {
 			s.supervisor.changed.Add(info.Name)
 		}

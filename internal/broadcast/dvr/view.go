@@ -70,6 +70,10 @@ type span struct {
 	chunks   []heldChunk
 	from, to millis // to omits the filler at the end; from may be before the cutoff
 	open     bool
+
+	absent         absences // of the listings in which it was found
+	startsAtCutoff bool     // the chunk before it is hidden
+	isWritten      bool     // a node that has responded is adding to it
 }
 
 // timeline is all spans of a room that some callers see.
@@ -83,8 +87,8 @@ type timeline struct {
 func (v View) Spans(ctx context.Context, r Range) (list []Span, unreachable []string, err error) {
 	key := viewKey{series: v.series, revision: v.room.Revision, sight: v.sight}
 	all, err := shared(ctx, v, v.service.timelines, key, func(ctx context.Context, v View) (timeline, int, error) {
-		spans, unreachable, err := v.spans(ctx, v.cutoff, v.now, nil)
-		result := timeline{make([]Span, len(spans)), unreachable}
+		spans, absent, err := v.spans(ctx, v.cutoff, v.now, nil)
+		result := timeline{make([]Span, len(spans)), absent.holders()}
 		for i, s := range spans {
 			result.spans[i] = Span{From: max(s.from, v.cutoff).time(), To: s.to.time(), Open: s.open, Audience: s.audience}
 			for _, c := range s.chunks {
@@ -116,25 +120,25 @@ type viewKey struct {
 // shared returns the result of load, which equal requests share for viewLifetime. The size of the
 // result is in bytes.
 func shared[V any](ctx context.Context, v View, c *cache[viewKey, V], key viewKey, load func(context.Context, View) (value V, size int, err error)) (V, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	charge := v.charge
 	v.charge = func(bytes int) error {
 		err := charge(bytes)
 		if err != nil {
-			cancel() // the requests that wait for this one must not get its refusal
+			cancel(err) // the requests that wait for this one must not get its refusal
 		}
 		return err
 	}
 	return c.get(ctx, key, func() (loaded[V], error) {
 		value, size, err := load(ctx, v)
-		return loaded[V]{value, size, viewLifetime}, err
+		return loaded[V]{value, size, viewLifetime}, cmp.Or(context.Cause(ctx), err)
 	})
 }
 
 // spans returns the spans of the days between two times, which do not overlap, the oldest first.
 // only, unless nil, limits them to one stream.
-func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []span, unreachable []string, err error) {
+func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []span, absent absences, err error) {
 	from, to = max(from, v.cutoff), min(to, v.now)
 	if from > to || v.sight == (Sight{}) {
 		return nil, nil, nil
@@ -152,8 +156,13 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 	defer v.service.turn.release()
 	all := merge(days)
 	latest := map[stream]int{} // the index of each stream's last span
+	var hidden chunk           // the last one before the cutoff
 	for _, c := range all.chunks {
-		if !v.sight.includes(c.audience) || only != nil && c.stream != *only || c.last < v.cutoff {
+		if !v.sight.includes(c.audience) || only != nil && c.stream != *only {
+			continue
+		}
+		if c.last < v.cutoff {
+			hidden = c.chunk
 			continue
 		}
 		i, known := latest[c.stream]
@@ -163,6 +172,7 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 			}
 			i, latest[c.stream] = len(list), len(list)
 			list = append(list, span{stream: c.stream, from: c.from, to: c.from, open: slices.Contains(all.open, c.stream)})
+			list[i].startsAtCutoff = c.stream == hidden.stream && c.first == hidden.first+hidden.count
 		}
 		list[i].chunks = append(list[i].chunks, c)
 		if c.to > c.from {
@@ -172,15 +182,16 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 	// A generation begins with a cached keyframe, which the previous one has too.
 	end, kept := millis(0), list[:0]
 	for _, s := range list {
-		s.from = max(s.from, end)
+		s.from, s.absent = max(s.from, end), all.absent
+		s.isWritten = s.open && v.now.sub(s.chunks[len(s.chunks)-1].last) < 3*maxPieceLength
 		if s.to > max(s.from, v.cutoff) {
 			kept, end = append(kept, s), s.to
 		}
 	}
-	if n := len(kept); n > 0 && v.now.sub(end) < 2*chunkLength && v.isOwnerAmong(all.unreachable) {
+	if n := len(kept); n > 0 && v.now.sub(end) < 2*chunkLength && v.isOwnerAmong(all.absent.holders()) {
 		kept[n-1].open = true // the owner may be adding to it
 	}
-	return kept, all.unreachable, nil
+	return kept, all.absent, nil
 }
 
 func (v View) isOwnerAmong(nodes []string) bool {
@@ -196,35 +207,24 @@ func (s span) continuesWith(next heldChunk) bool {
 	return next.first == last.first+last.count
 }
 
-// first returns the first span that overlaps a range.
+// first returns the first span that overlaps a range. It fails if earlier media may be missing.
 func (v View) first(ctx context.Context, from, to millis, only *stream) (span, error) {
-	spans, unreachable, err := v.spans(ctx, from, to, only)
+	spans, absent, err := v.spans(ctx, from, to, only)
 	for _, s := range spans {
 		if s.to > from && max(s.from, v.cutoff) < to {
-			return s, nil
+			return s, v.checkStart(s, from)
 		}
 	}
-	return span{}, cmp.Or(err, missing(unreachable))
+	return span{}, cmp.Or(err, absent.check(max(from, v.cutoff), to), errEmpty)
 }
 
 // last returns the last span that reaches beyond a time.
 func (v View) last(ctx context.Context, from millis, only *stream) (span, error) {
-	spans, unreachable, err := v.spans(ctx, from, v.now, only)
+	spans, absent, err := v.spans(ctx, from, v.now, only)
 	if n := len(spans); n > 0 && spans[n-1].to > from {
 		return spans[n-1], nil
 	}
-	return span{}, cmp.Or(err, missing(unreachable))
-}
-
-// missing returns the error for a range without a span.
-func missing(unreachable []string) error {
-	switch {
-	case len(unreachable) == 0:
-		return errEmpty
-	case slices.Contains(unreachable, storeName):
-		return errStore
-	}
-	return errUnreachable(unreachable[0])
+	return span{}, cmp.Or(err, absent.check(max(from, v.cutoff), v.now), errEmpty)
 }
 
 // entry is a piece with its chunk.
@@ -243,7 +243,10 @@ func (v View) entries(ctx context.Context, s span, from, to millis) (list []entr
 		return list, isCut, err
 	}
 	first := list[0]
-	earlier, _, _ := v.overlapping(ctx, s, first.Date.add(-maxKeyframeAge), first.Date) // the range plays without them
+	earlier, _, err := v.overlapping(ctx, s, first.Date.add(-maxKeyframeAge), first.Date)
+	if err != nil && !errors.Is(err, errEmpty) {
+		return nil, false, err
+	}
 	if n := len(earlier); n > 0 && earlier[n-1].Number == first.Number-1 {
 		for i, e := range slices.Backward(earlier) {
 			if e.startsWithKey {
@@ -251,7 +254,25 @@ func (v View) entries(ctx context.Context, s span, from, to millis) (list []entr
 			}
 		}
 	}
-	return list, isCut, nil
+	if s.hasFirstPiece() {
+		return list, isCut, nil
+	}
+	return list, isCut, v.checkStart(s, first.Date.add(-maxKeyframeAge))
+}
+
+// index returns the index of a chunk. It updates c if that has grown and moved to the store, where
+// it has another name than in the listing.
+func (v View) index(ctx context.Context, c *heldChunk) (*index, error) {
+	x, err := v.service.fetcher.index(ctx, v.series, *c)
+	if !errors.Is(err, errGone) || c.holder == storeName || v.service.lister.store == nil {
+		return x, err
+	}
+	moved, err := v.service.lister.relocate(ctx, v.series, *c)
+	if err != nil {
+		return nil, err
+	}
+	c.chunk, c.holder = moved.chunk, moved.holder
+	return v.service.fetcher.index(ctx, v.series, *c)
 }
 
 // overlapping returns the consecutive pieces of a span that overlap a range. isCut reports that later
@@ -272,7 +293,7 @@ func (v View) overlapping(ctx context.Context, s span, from, to millis) (list []
 	}
 	indexes, errs := make([]*index, len(chunks)), make([]error, len(chunks))
 	if err := forEach(ctx, len(chunks), maxLoads, func(i int) error {
-		indexes[i], errs[i] = v.service.fetcher.index(ctx, v.series, *chunks[i])
+		indexes[i], errs[i] = v.index(ctx, chunks[i])
 		return nil
 	}); err != nil {
 		return nil, false, err

@@ -5,6 +5,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,6 +200,31 @@ func TestDamagedChunk(t *testing.T) {
 		}
 		if _, err := n.view(room).Open(t.Context(), testStream.streamName(), pieceName.FindString(after)); !errors.Is(err, errGone) {
 			t.Errorf("got %v for a piece without its file, want %v", err, errGone)
+		}
+	})
+}
+
+// TestRefusedChargeIsTheError refuses each of the charges of a playlist in turn.
+func TestRefusedChargeIsTheError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, start := startNode(t), time.Now().Add(-10*time.Minute)
+		room := n.createRoom("demo", time.Hour)
+		seed(t, n.writers.disk, seriesOf(room), small, start, time.Minute)
+		refusal := errors.New("short of memory")
+		for _, r := range []Range{{}, {From: start}} {
+			for allowed, err := int64(0), refusal; err != nil; allowed++ {
+				var charges atomic.Int64
+				_, err = n.View(room, Sight{Public: true}, func(int) error {
+					if charges.Add(1) > allowed {
+						return refusal
+					}
+					return nil
+				}).Index(t.Context(), r)
+				if (err != nil || charges.Load() > allowed) && !errors.Is(err, refusal) {
+					t.Fatalf("got %v with %d of %d charges allowed", err, allowed, charges.Load())
+				}
+			}
 		}
 	})
 }

@@ -184,3 +184,32 @@ func TestMoveBringsNothingErasedBack(t *testing.T) {
 		}
 	})
 }
+
+// TestNodeDownShortensNothing loses the node that holds the middle of a span.
+func TestNodeDownShortensNothing(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 3, fixture.WithDVR)
+		nodes[0].CreateRoom(t, "", dvrRoom)
+		fixture.HLSPublish(t, nodes[0], "demo", "", fixture.NumberedVideo(0))
+		for _, to := range []string{`{"to":"n2"}`, `{"to":"n1"}`} {
+			time.Sleep(15 * time.Second)
+			fixture.Room{T: t, Node: nodes[0]}.Call("", http.MethodPost, "/v1/rooms/demo/move", "", to)
+		}
+		time.Sleep(15 * time.Second)
+		whole := fixture.DVRSpans(t, nodes[2])[0]
+		defer nodes[1].Host().Freeze()()
+		for _, wait := range []time.Duration{time.Second, 15 * time.Second} { // it is silent, and then dead
+			time.Sleep(wait)
+			for _, query := range []string{whole.Query(), fixture.DVRRange(whole.From.Add(20*time.Second), whole.To)} {
+				fixture.HLSGet(t, nodes[2], "node-unreachable", fixture.DVRClip+query)
+				fixture.HLSGet(t, nodes[2], "node-unreachable", fixture.DVRIndex+query)
+			}
+		}
+		fixture.HLSGet(t, nodes[2], "node-unreachable", fixture.DVRIndex)
+		for _, query := range []string{fixture.DVRRange(whole.From, whole.From.Add(10*time.Second)), "?from=10s&to=now"} {
+			fixture.HLSGet(t, nodes[2], "", fixture.DVRClip+query)
+			fixture.DVROpen(t, nodes[2], fixture.DVRIndex+query)
+		}
+	})
+}

@@ -91,11 +91,11 @@ func TestE2EStoreOutageAndExpiry(t *testing.T) {
 		s3.Fail(simstore.Any)
 		show(t, n, 10_000)
 		time.Sleep(3 * time.Minute)
-		fixture.HLSGet(t, n, "store-unavailable", fixture.DVRIndex+first.Query())
+		fixture.HLSGet(t, n, "store-unavailable", fixture.DVRClip+first.Query())
 		if list := fixture.HLSGet(t, n, "", fixture.DVRList).Body; !strings.Contains(list, `"unreachable":["(store)"]`) {
 			t.Errorf("got %s, want the store unreachable", list)
 		}
-		wantReplay(t, n, fixture.DVRSpans(t, n)[0], "10000-10299")
+		wantReplay(t, n, fixture.DVRSpans(t, n)[1], "10000-10299") // the first one is still listed
 		log := fixture.OpenStream(t, sim.Client(t), n.LocalURL()+"/v1/rooms/demo/events")
 		p := fixture.HLSPublish(t, n, "demo", "", fixture.HLSVideo())
 		wantState(t, log, "failing", "store")
