@@ -49,6 +49,26 @@ type Frame struct {
 	Data []byte
 }
 
+// Size returns the bytes that f keeps in memory. Each keyframe may have a format of its own.
+func (f Frame) Size() int {
+	if f.Key {
+		return len(f.Data) + f.Format.Size()
+	}
+	return len(f.Data)
+}
+
+// Size returns the bytes of the fields whose length the encoder chooses, or 0 if f is nil.
+func (f *Format) Size() int {
+	if f == nil {
+		return 0
+	}
+	size := len(f.Config)
+	for _, set := range f.ParameterSets {
+		size += len(set)
+	}
+	return size
+}
+
 // Reader returns the frames of at most one audio and one video track, in decoding order.
 type Reader interface {
 	// Read returns io.EOF when the peer ends the stream, and os.ErrDeadlineExceeded after

@@ -14,6 +14,9 @@ import (
 // of a track with more stays under the last entry, with its parameter sets in the samples.
 const maxConfigs = 1024
 
+// maxConfigBytes limits their total size in the same way. One usually has 100 bytes, but can have 190 KB.
+const maxConfigBytes = 4 << 20
+
 // findConfigs lists where the configuration of the video changes, for MP4's sample entries. It also
 // removes the parameter sets from H265 samples, as hvc1 requires (ISO/IEC 14496-15 section 8.4.1).
 // Those of H264 stay, for players that read only the first entry.
@@ -33,6 +36,7 @@ func (a *assembly) findConfigs(ctx context.Context) error {
 	m.Sources = append(m.Sources, stripped)
 	var size spool.Resize
 	var data []byte
+	var configBytes int
 	for i, sizes := 0, a.sizes; i < len(m.Samples) && m.Samples[i].Track == 0; i++ {
 		for ; len(sizes) > 0 && sizes[0].From <= i; sizes = sizes[1:] {
 			size = sizes[0]
@@ -50,10 +54,11 @@ func (a *assembly) findConfigs(ctx context.Context) error {
 		}
 		if t := describer.Describe(frames.Frame{Key: s.Key, Data: data}, size.Width, size.Height); t != nil {
 			id := identity{t.Width, t.Height, string(t.Config)}
-			if known[id] == nil && len(known) == maxConfigs-1 { // one is left for the track's own
+			if known[id] == nil && (len(known) == maxConfigs-1 || configBytes > maxConfigBytes) { // one is left for the track's own
 				return nil
 			} else if known[id] == nil {
 				known[id] = t
+				configBytes += len(t.Config)
 			}
 			m.Changes = append(m.Changes, frames.Change{From: i, To: known[id]})
 		}

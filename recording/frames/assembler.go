@@ -72,8 +72,17 @@ func (a *Assembler) Push(p *egress.Packet) {
 	}
 }
 
-// Buffered returns the approximate memory, in bytes, of the packets that the Assembler keeps.
-func (a *Assembler) Buffered() int { return a.queue.weight }
+// Buffered returns the approximate memory, in bytes, of the packets and parameter sets that the
+// Assembler keeps.
+func (a *Assembler) Buffered() int {
+	size := a.queue.weight + len(a.carry)
+	if h, ok := a.format.(*h26x); ok {
+		for _, set := range h.sets {
+			size += 2 * len(set.nal) // the track's configuration has a copy
+		}
+	}
+	return size
+}
 
 // Flush marks the end of the stream. Next then returns the remaining frames without
 // waiting.

@@ -16,6 +16,9 @@ const (
 	minFeedBytes = 8 << 20 // whatever the allowance
 )
 
+// packetOverhead is the memory that a packet uses besides its payload.
+const packetOverhead = 256
+
 // feed queues the packets of a track. The track calls it with its lock held, so it does
 // no other work.
 type feed struct {
@@ -68,7 +71,7 @@ func (f *feed) enqueue(e feedItem) {
 	f.waiting = append(f.waiting, e)
 	if e.packet != nil {
 		f.size += len(e.packet.Payload)
-		f.account.SetRounded(f.size)
+		f.account.SetRounded(f.size + len(f.waiting)*packetOverhead)
 	}
 }
 

@@ -58,7 +58,7 @@ type converter struct {
 func (c *converter) write(f bridge.Frame) {
 	select {
 	case c.in <- f:
-		c.account.Add(int64(cap(f.Data)))
+		c.account.Add(int64(cap(f.Data) + f.Format.Size()))
 		c.emitted.CompareAndSwap(0, int64(f.PTS))
 		c.queued.Store(int64(f.PTS))
 	default:
@@ -72,7 +72,7 @@ func (c *converter) isBehind() bool {
 }
 
 // dequeued refunds a frame that has left the queue.
-func (c *converter) dequeued(f bridge.Frame) { c.account.Add(-int64(cap(f.Data))) }
+func (c *converter) dequeued(f bridge.Frame) { c.account.Add(-int64(cap(f.Data) + f.Format.Size())) }
 
 // run converts until ctx is done.
 func (c *converter) run(ctx context.Context) {

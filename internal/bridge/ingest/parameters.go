@@ -32,12 +32,12 @@ type parameterSet struct {
 	nal     []byte
 }
 
-// size returns the bytes of the stored sets.
+// size returns the bytes of the stored sets and their format.
 func (p *parameterSets) size() (size int) {
 	for _, set := range p.sets {
 		size += len(set.nal)
 	}
-	return size
+	return size + p.format.Size()
 }
 
 type nalRole uint8

@@ -37,16 +37,7 @@ type frameMessage struct {
 }
 
 // size returns the bytes of the fields whose length the encoder chooses.
-func (m frameMessage) size() int {
-	n := len(m.Data)
-	if m.Format != nil {
-		n += len(m.Format.Config)
-		for _, set := range m.Format.ParameterSets {
-			n += len(set)
-		}
-	}
-	return n
-}
+func (m frameMessage) size() int { return len(m.Data) + m.Format.Size() }
 
 // notice is a message of the owner. The first accepts the hello, unless it has a Problem.
 type notice struct {

@@ -37,14 +37,14 @@ type frameList struct {
 }
 
 func (l *frameList) push(f bridge.Frame) {
-	l.frames, l.bytes = append(l.frames, queuedFrame{f, time.Now()}), l.bytes+len(f.Data)
+	l.frames, l.bytes = append(l.frames, queuedFrame{f, time.Now()}), l.bytes+f.Size()
 	l.account.SetRounded(l.bytes)
 }
 
 func (l *frameList) pop() bridge.Frame {
 	f := l.frames[0].Frame
 	l.frames[0] = queuedFrame{}
-	l.frames, l.bytes = l.frames[1:], l.bytes-len(f.Data)
+	l.frames, l.bytes = l.frames[1:], l.bytes-f.Size()
 	l.account.SetRounded(l.bytes)
 	return f
 }

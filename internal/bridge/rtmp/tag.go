@@ -106,6 +106,9 @@ func (t *track) setFormat(f bridge.Format) {
 	old := t.format
 	if old == nil || old.Codec != f.Codec || old.Rate != f.Rate || old.Channels != f.Channels ||
 		!bytes.Equal(old.Config, f.Config) || !slices.EqualFunc(old.ParameterSets, f.ParameterSets, bytes.Equal) {
+		for i, set := range f.ParameterSets { // or they would keep their whole message, which nobody counts
+			f.ParameterSets[i] = bytes.Clone(set)
+		}
 		t.format = new(f)
 	}
 }

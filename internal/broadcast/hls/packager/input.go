@@ -101,11 +101,11 @@ func (s *inputs) read(ctx context.Context, in *input, source playout.Frames) {
 			}
 		}
 		d.format, d.err = current, formatErr
-		s.Account.Add(int64(len(d.data)))
+		s.Account.Add(int64(d.size()))
 		select {
 		case s.deliveries <- d:
 		case <-ctx.Done():
-			s.Account.Add(-int64(len(d.data)))
+			s.Account.Add(-int64(d.size()))
 		}
 	}
 }

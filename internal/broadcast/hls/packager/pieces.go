@@ -3,6 +3,7 @@ package packager
 import (
 	"slices"
 	"time"
+	"unsafe"
 
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -53,10 +54,10 @@ type Frame struct {
 	Key          bool
 }
 
-// Size returns the bytes of media in p.
+// Size returns the bytes of the media in p, with their formats and frame tables.
 func (p Piece) Size() (size int) {
 	for _, m := range p.Media {
-		size += m.Size
+		size += m.Size + len(m.Init) + len(m.Track.Config) + len(m.Frames)*int(unsafe.Sizeof(Frame{}))
 	}
 	return size
 }
@@ -95,7 +96,7 @@ func (j *joiner) add(w *window, start, end time.Duration) {
 				Rendition: r.Name, Hidden: r.Hidden, Codecs: s.format.codecs, Track: s.format.track, Init: s.format.init,
 				Segments: [][]byte{s.Data}, Size: len(s.Data), Frames: s.frames,
 			})
-			s.frames = nil
+			s.frames, s.format = nil, nil
 		}
 	}
 	if j.open.Duration > 0 && j.open.canTake(next) {

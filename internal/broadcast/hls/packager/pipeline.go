@@ -86,7 +86,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ErrClosed
 		case d := <-p.inputs.deliveries:
-			p.inputs.Account.Add(-int64(len(d.data)))
+			p.inputs.Account.Add(-int64(d.size()))
 			p.receive(d)
 		case f := <-p.encoded:
 			p.muxer.audio.push(f, p.now())
@@ -108,7 +108,7 @@ func (p *pipeline) queuedBytes() (size int) {
 	for _, s := range p.slots {
 		size += s.bytes
 		if len(s.gop) > 0 {
-			size += len(s.gop[0].data) + s.tail
+			size += s.gop[0].size() + s.tail
 		}
 	}
 	return size

@@ -91,6 +91,19 @@ func (r *rendition) openSize() int {
 	return 0
 }
 
+// overhead returns the bytes of the segments besides their media. A publisher can give each frame a
+// segment and an initialization section of its own.
+func (r *rendition) overhead() (size int) {
+	const objectMemory = 384 // of a segment or part, with its name and its line in the playlist
+	for i, s := range r.Segments {
+		size += (1 + len(s.Parts)) * objectMemory
+		if i == 0 || s.Discontinuity != r.Segments[i-1].Discontinuity {
+			size += cap(s.Init)
+		}
+	}
+	return size
+}
+
 // last returns the newest segment, or nil if there is none.
 func (r *rendition) last() *segment {
 	if len(r.Segments) == 0 {

@@ -34,6 +34,14 @@ type frame struct {
 	format  *format
 }
 
+// size returns the bytes that a frame keeps in memory. Each keyframe may have a format of its own.
+func (f frame) size() int {
+	if f.key && f.format != nil {
+		return len(f.data) + len(f.format.init) + len(f.format.track.Config)
+	}
+	return len(f.data)
+}
+
 // frameTime is the RTP timestamp and the presentation time of a frame.
 type frameTime struct {
 	tick int64
@@ -77,7 +85,7 @@ func (q *videoQueue) setCodec(codec string) (err error) {
 
 // push adds the next frame in decoding order.
 func (q *videoQueue) push(f frame, now time.Duration) {
-	if len(q.frames) >= maxQueueFrames || q.bytes+len(f.data) > maxQueueBytes {
+	if len(q.frames) >= maxQueueFrames || q.bytes+f.size() > maxQueueBytes {
 		q.drop(len(q.frames))
 		q.needKey = true
 	}
@@ -105,7 +113,7 @@ func (q *videoQueue) push(f frame, now time.Duration) {
 	}
 	q.recent = append(q.recent[max(0, len(q.recent)-maxReorder+1):], frameTime{f.tick, f.at})
 	i, _ := slices.BinarySearch(q.times, f.at)
-	q.frames, q.times, q.bytes = append(q.frames, f), slices.Insert(q.times, i, f.at), q.bytes+len(f.data)
+	q.frames, q.times, q.bytes = append(q.frames, f), slices.Insert(q.times, i, f.at), q.bytes+f.size()
 }
 
 // keepInOrder returns the time of a B-frame. If the track's clock has been corrected since the
@@ -130,7 +138,7 @@ func (q *videoQueue) keepInOrder(f frame) time.Duration {
 // splice prepares for another track, whose first keyframe is at the given time.
 func (q *videoQueue) splice(at time.Duration) {
 	for n := len(q.frames); n > 0 && q.times[n-1] >= at; n-- {
-		q.bytes -= len(q.frames[n-1].data)
+		q.bytes -= q.frames[n-1].size()
 		q.frames, q.times = slices.Delete(q.frames, n-1, n), q.times[:n-1]
 	}
 	q.reorder = 0
@@ -139,7 +147,7 @@ func (q *videoQueue) splice(at time.Duration) {
 // drop removes the first n frames.
 func (q *videoQueue) drop(n int) {
 	for _, f := range q.frames[:n] {
-		q.bytes -= len(f.data)
+		q.bytes -= f.size()
 	}
 	q.frames, q.times = slices.Delete(q.frames, 0, n), slices.Delete(q.times, 0, n)
 }

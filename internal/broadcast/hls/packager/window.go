@@ -80,6 +80,7 @@ type window struct {
 	sequence        int // of the open or next segment
 	discontinuities int // likewise
 	bytes           int
+	overhead        int // the bytes of the segments besides their media, as of the last eviction
 	objects         map[string]object
 	hints           map[string]bool // names of the parts that come next
 	playlists       map[string][]byte
@@ -280,6 +281,10 @@ func (w *window) evict() {
 	if w.abandoned {
 		w.dropMedia(kept, w.sequence, 0)
 	}
+	w.overhead = 0
+	for _, r := range w.renditions {
+		w.overhead += r.overhead()
+	}
 	w.charge(0)
 }
 
@@ -303,7 +308,7 @@ func (w *window) dropMedia(from, to int, limit int64) {
 }
 
 // charge updates the account, with the bytes of copies that are about to be made.
-func (w *window) charge(copies int) { w.account.Set(int64(baseMemory + w.bytes + copies)) }
+func (w *window) charge(copies int) { w.account.Set(int64(baseMemory + w.overhead + w.bytes + copies)) }
 
 func (w *window) remove(s *segment) {
 	w.bytes -= s.size()
