@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -21,10 +20,7 @@ const (
 	rangeLayout = "2006-01-02T15:04:05.000Z"
 )
 
-var (
-	errClipMemory    = problem.Newf("overloaded", "The node is short of memory for this clip. Retry later, or ask for a shorter one.")
-	errClipDisplaced = problem.Newf("overloaded", "This clip had to give way to another caller. Retry later.")
-)
+var errClipDisplaced = problem.Newf("overloaded", "This clip had to give way to another caller. Retry later.")
 
 // clip sends a part of the past as an MP4 file.
 func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
@@ -32,6 +28,7 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	defer p.meter.close()
 	span, err := parseRange(r)
 	length := span.To.Sub(span.From)
 	switch {
@@ -44,7 +41,7 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	place := &clipPlace{holder: r.Caller.Holder(p.room.Name, r.Subnet()), isLong: length > shortClip, cancel: cancel}
+	place := &clipPlace{holder: p.meter.owner.Holder, isLong: length > shortClip, cancel: cancel}
 	if err := h.clips.take(place); err != nil {
 		return err
 	}
@@ -52,22 +49,12 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 
 	out := httpx.Stream(w)
 	view.AwaitPiece(ctx, span.To)
-	p, _, err = h.admit(w, r) // the room may have changed during the wait
+	p, view, err = h.admit(w, r) // the room may have changed during the wait
 	if err != nil {
 		return err
 	}
-
-	// Its tables can exceed what one request may hold of --http-memory.
-	account := h.Memory.Open(memory.Owner{Holder: place.holder}, memory.HTTP)
-	defer account.Close()
-	account.OnEnd(cancel)
-	view = h.Service.View(p.room, p.sight, func(size int) error {
-		account.Add(int64(size))
-		if account.Check() != nil {
-			return errClipMemory
-		}
-		return nil
-	})
+	defer p.meter.close()
+	p.meter.w, p.meter.onEnd = nil, cancel // a long download must not be evicted for a burst of short requests
 	clip, err := view.Clip(ctx, span)
 	if ctx.Err() != nil {
 		return unlessGone(r, errClipDisplaced)

@@ -81,9 +81,11 @@ type pastRequest struct {
 	sight dvr.Sight
 	// isShared reports that every caller sees the room's public spans.
 	isShared bool
+	meter    *meter
 }
 
-// admit returns what a request may see by the room's current settings.
+// admit returns what a request may see by the room's current settings. Unless it fails, the
+// caller closes p.meter.
 func (h *Past) admit(w http.ResponseWriter, r *api.Request) (p pastRequest, view dvr.View, err error) {
 	room := h.Live.Service.Settings(r.Room())
 	if room.DVR == nil && h.Live.Node.CatchUp(r.Context()) == nil {
@@ -101,8 +103,9 @@ func (h *Past) admit(w http.ResponseWriter, r *api.Request) (p pastRequest, view
 	p = pastRequest{
 		Request: r, room: room, isShared: viewers && h.Live.Playlists.IsPublic(room),
 		sight: dvr.Sight{Public: rights.Records || viewers, Private: rights.Records || viewers && rights.Subscribes, Locked: rights.Records},
+		meter: &meter{ledger: h.Memory, owner: memory.Owner{Holder: r.Caller.Holder(room.Name, r.Subnet())}, w: w},
 	}
-	return p, h.Service.View(room, p.sight, func(size int) error { return httpx.ChargeBody(w, size) }), nil
+	return p, h.Service.View(room, p.sight, p.meter.charge), nil
 }
 
 // cacheControl returns shared if every caller may have what belongs to an audience.
@@ -154,10 +157,11 @@ type spansView struct {
 
 // spans lists the spans that the caller may see.
 func (h *Past) spans(w http.ResponseWriter, r *api.Request) error {
-	_, view, err := h.admit(w, r)
+	p, view, err := h.admit(w, r)
 	if err != nil {
 		return err
 	}
+	defer p.meter.close()
 	span, err := parseRange(r)
 	if err != nil {
 		return err
@@ -183,6 +187,7 @@ func (h *Past) index(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	defer p.meter.close()
 	span, err := parseRange(r)
 	if err != nil {
 		return err
@@ -219,6 +224,7 @@ func (h *Past) file(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	defer p.meter.close()
 	generation, name := r.Param("generation"), r.Param("file")
 	if hls.IsPlaylist(name) {
 		span, err := parseRange(r)

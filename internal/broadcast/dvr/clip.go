@@ -3,6 +3,7 @@ package dvr
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"math"
@@ -68,17 +69,25 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 	}
 	b.movie.Samples = make([]frames.Sample, 0, count)
 	var x *index
+	var indexMemory, charged int
 	for i, e := range entries {
 		if i == 0 || e.chunk != entries[i-1].chunk {
 			x, err = v.service.fetcher.indexWithTables(ctx, v.series, *e.chunk)
 			if err != nil {
 				return nil, err
 			}
+			indexMemory = int(x.size) + x.memory()
 			b.movie.Sources = append(b.movie.Sources, &chunkReader{ctx, v.service.fetcher, v.series, *e.chunk, x.mediaSize, buffers})
 		}
 		n := e.Number - e.chunk.first
 		if n < 0 || n >= len(x.pieces) || len(b.movie.Sources) > math.MaxUint16 || !b.add(entry{&x.pieces[n], e.chunk, x}) {
 			break
+		}
+		if held := indexMemory + b.formatMemory; held > charged {
+			if err := v.charge(held - charged); err != nil {
+				return nil, err
+			}
+			charged = held
 		}
 	}
 	return b.finish()
@@ -108,12 +117,14 @@ type clipBuilder struct {
 	end     millis        // of the last piece that was used
 	video   int           // the number of its samples
 	format  *frames.Track // of its last sample
-	formats map[string]*frames.Track
+
+	formats      map[digest]*frames.Track
+	formatMemory int // the bytes of formats
 }
 
 // newClipBuilder chooses the largest of the most complete video renditions in some entries.
 func newClipBuilder(entries []entry, from, to millis) *clipBuilder {
-	b := &clipBuilder{from: from, to: to, movie: frames.Movie{Tracks: make([]frames.Track, 2)}, formats: map[string]*frames.Track{}}
+	b := &clipBuilder{from: from, to: to, movie: frames.Movie{Tracks: make([]frames.Track, 2)}, formats: map[digest]*frames.Track{}}
 	var best *usage
 	for _, u := range usedRenditions(entries) {
 		switch t := u.format.Track; {
@@ -193,9 +204,12 @@ func (b *clipBuilder) addVideo(e entry, m *media, track *frames.Track) {
 
 // shared returns the same pointer for equal formats, also in different chunks.
 func (b *clipBuilder) shared(t frames.Track) *frames.Track {
-	key := fmt.Sprint(t)
+	rest := t
+	rest.Config = nil
+	key := sha256.Sum256(append(fmt.Append(nil, rest), t.Config...))
 	if b.formats[key] == nil {
 		b.formats[key] = &t
+		b.formatMemory += entryOverhead + cap(t.Config)
 	}
 	return b.formats[key]
 }

@@ -96,45 +96,57 @@ func (d *disk) list(ctx context.Context, f folder) (list []chunk, err error) {
 	return list, err
 }
 
-// readIndex returns the index of a chunk, which may have grown or been closed since c was listed.
-func (d *disk) readIndex(ctx context.Context, s series, c chunk) ([]byte, error) {
+// readIndex passes the index of a chunk to read. The chunk may have grown or been closed since c was listed.
+func (d *disk) readIndex(ctx context.Context, s series, c chunk, read func(*io.SectionReader) error) error {
 	f := c.folder(s)
 	for _, path := range []string{d.path(f, c.name()), d.openIndexPath(s, c.chunkID)} {
-		if b, err := d.readIndexFile(ctx, path); !errors.Is(err, fs.ErrNotExist) {
-			return b, err
+		if err := d.withIndexFile(ctx, path, read); !errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 	}
 	list, err := d.list(ctx, f)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	i, found := slices.BinarySearchFunc(list, c, compareChunks)
 	if !found {
-		return nil, fs.ErrNotExist
+		return fs.ErrNotExist
 	}
-	return d.readIndexFile(ctx, d.path(f, list[i].name()))
+	return d.withIndexFile(ctx, d.path(f, list[i].name()), read)
 }
 
-func (d *disk) readIndexFile(ctx context.Context, path string) ([]byte, error) {
+func (d *disk) withIndexFile(ctx context.Context, path string, read func(*io.SectionReader) error) error {
 	if err := d.reads.acquire(ctx); err != nil {
-		return nil, err
+		return err
 	}
 	defer d.reads.release()
-	return readIndexFile(path)
+	return withIndexFile(path, read)
 }
 
-func readIndexFile(path string) ([]byte, error) {
+func withIndexFile(path string, read func(*io.SectionReader) error) error {
 	f, err := os.Open(path) //nolint:gosec // below --dvr-dir, by names that were validated
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	info, err := f.Stat()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	b := make([]byte, min(info.Size(), maxIndexSize))
-	_, err = io.ReadFull(f, b)
+	return read(io.NewSectionReader(f, 0, min(info.Size(), maxIndexSize)))
+}
+
+func readIndexFile(path string) (b []byte, err error) {
+	err = withIndexFile(path, func(r *io.SectionReader) (err error) {
+		b, err = readBytes(r, r.Size())
+		return err
+	})
+	return b, err
+}
+
+func readBytes(r io.Reader, size int64) ([]byte, error) {
+	b := make([]byte, size)
+	_, err := io.ReadFull(r, b)
 	return b, err
 }
 

@@ -103,7 +103,7 @@ func checkRecovered(t *testing.T, d *disk, f folder, want int) error {
 	if err != nil || len(list) != 1 || list[0].count != want || list[0].bytes != size || files != 2 {
 		return fmt.Errorf("got %+v in %d files of %d bytes, want a chunk of %d pieces (%w)", list, files, size, want, err)
 	}
-	b, err := d.readIndex(t.Context(), f.series, list[0])
+	b, err := (&fetcher{self: "n1", disk: d}).readIndex(t.Context(), "n1", f.series, list[0], maxIndexSize)
 	x := parseIndex(b, math.MaxInt64)
 	if err != nil || len(x.pieces) != want {
 		return fmt.Errorf("got %d pieces in the index, want %d (%w)", len(x.pieces), want, err)

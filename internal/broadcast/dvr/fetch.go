@@ -1,13 +1,13 @@
 package dvr
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
-	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,15 +31,10 @@ const (
 	fetchTimeout = 10 * time.Second
 	// slowFetchTimeout is that of a last attempt at more than a block, for a slow link to the store.
 	slowFetchTimeout = 35 * time.Second
-	// maxIndexLoads limits the indexes that are being read from nodes, and those from the store.
-	maxIndexLoads = 16
 
 	// How long a cache keeps the index of a closed chunk, and anything else.
 	indexLifetime = 10 * time.Minute
 	briefLifetime = 30 * time.Second
-
-	// The estimated bytes of a parsed index, for each of these.
-	pieceMemory, mediaMemory, formatMemory = 120, 112, 512
 )
 
 var (
@@ -63,7 +58,7 @@ type fetcher struct {
 
 	indexes               *cache[indexKey, *index]
 	blocks                *cache[blockKey, []byte]
-	nodeLoads, storeLoads semaphore
+	nodeLoads, storeLoads *indexLoader
 }
 
 type indexKey struct {
@@ -78,20 +73,15 @@ type blockKey struct {
 }
 
 // index returns the first c.count pieces of a chunk, or fewer if it is damaged, without their
-// frame tables. The result is shared and must not be modified.
+// frame tables and video configurations. The result is shared and must not be modified.
 func (f *fetcher) index(ctx context.Context, s series, c heldChunk) (*index, error) {
 	return f.indexes.get(ctx, indexKey{s, c.chunk}, func() (loaded[*index], error) {
 		x, err := f.indexWithTables(ctx, s, c)
 		if err != nil {
 			return loaded[*index]{}, err
 		}
-		result := loaded[*index]{x, len(x.formats)*formatMemory + cap(x.pieces)*pieceMemory, indexLifetime}
-		for _, p := range x.pieces {
-			result.size += cap(p.Media) * mediaMemory
-			for i := range p.Media {
-				p.Media[i].table = nil
-			}
-		}
+		x.dropClipData()
+		result := loaded[*index]{x, x.memory(), indexLifetime}
 		if time.Since(c.last.time()) < briefLifetime { // the next piece gives it another name
 			result.lifetime = briefLifetime
 		}
@@ -99,7 +89,7 @@ func (f *fetcher) index(ctx context.Context, s series, c heldChunk) (*index, err
 	})
 }
 
-// indexWithTables is like index, but keeps the frame tables and uses no cache.
+// indexWithTables is like index, but keeps what a clip needs and uses no cache.
 func (f *fetcher) indexWithTables(ctx context.Context, s series, c heldChunk) (*index, error) {
 	loads := f.nodeLoads
 	if c.holder == storeName {
@@ -107,27 +97,31 @@ func (f *fetcher) indexWithTables(ctx context.Context, s series, c heldChunk) (*
 	}
 	var x *index
 	err := f.fetch(ctx, c, false, func(ctx context.Context, holder string) (err error) {
-		if err := loads.acquire(ctx); err != nil {
-			return err
-		}
-		defer loads.release()
-		var b []byte
-		switch holder {
-		case f.self:
-			b, err = f.disk.readIndex(ctx, s, c.chunk)
-		case storeName:
-			b, err = f.store.Get(ctx, storeKey(c.folder(s), c.name()), maxIndexSize)
-		default:
-			b, err = f.fetchFrom(ctx, holder, pathIndex, chunkQuery(s, c.chunk), nil)
-		}
-		x = parseIndex(b, math.MaxInt64)
+		x, err = loads.load(ctx, func(limit int64) ([]byte, error) { return f.readIndex(ctx, holder, s, c.chunk, limit) })
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	x.pieces = x.pieces[:min(len(x.pieces), c.count)]
+	x.pieces = slices.Delete(x.pieces, min(len(x.pieces), c.count), len(x.pieces))
 	return x, nil
+}
+
+// readIndex returns up to limit bytes of an index.
+func (f *fetcher) readIndex(ctx context.Context, holder string, s series, c chunk, limit int64) (b []byte, err error) {
+	read := func(r io.Reader, size int64) (err error) {
+		b, err = readBytes(r, min(size, limit))
+		return err
+	}
+	switch holder {
+	case f.self:
+		err = f.disk.readIndex(ctx, s, c, func(r *io.SectionReader) error { return read(r, r.Size()) })
+	case storeName:
+		b, err = f.store.Get(ctx, storeKey(c.folder(s), c.name()), limit)
+	default:
+		err = f.fetchFrom(ctx, holder, pathIndex, chunkQuery(s, c), read)
+	}
+	return b, err
 }
 
 // readMedia fills b from an offset in a chunk's media file.
@@ -143,7 +137,11 @@ func (f *fetcher) readMedia(ctx context.Context, s series, c heldChunk, b []byte
 		for block := range slices.Chunk(b, blockSize) {
 			query.Set("offset", strconv.FormatInt(at, 10))
 			query.Set("size", strconv.Itoa(len(block)))
-			if _, err := f.fetchFrom(ctx, holder, pathMedia, query, block); err != nil {
+			err := f.fetchFrom(ctx, holder, pathMedia, query, func(r io.Reader, _ int64) error {
+				_, err := io.ReadFull(r, block)
+				return err
+			})
+			if err != nil {
 				return err
 			}
 			at += blockSize
@@ -220,28 +218,30 @@ func chunkQuery(s series, c chunk) url.Values {
 	return url.Values{"series": {s.seriesName()}, "chunk": {c.name()}}
 }
 
-// fetchFrom reads the response of another node into b, or into a new slice if b is nil.
-func (f *fetcher) fetchFrom(ctx context.Context, node, path string, query url.Values, b []byte) ([]byte, error) {
+// fetchFrom passes the response of another node to read.
+func (f *fetcher) fetchFrom(ctx context.Context, node, path string, query url.Values, read func(r io.Reader, size int64) error) error {
 	resp, err := f.rpc.Get(ctx, node, path, query)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer resp.Body.Close()
 	switch size := resp.ContentLength; {
 	case size == 0:
-		return nil, fs.ErrNotExist
+		return fs.ErrNotExist
 	case size < 0 || size > maxIndexSize:
-		return nil, fmt.Errorf("%s sent a length of %d", node, size)
-	case b == nil:
-		b = make([]byte, size)
+		return fmt.Errorf("%s sent a length of %d", node, size)
 	}
-	_, err = io.ReadFull(resp.Body, b)
-	return b, err
+	return read(resp.Body, resp.ContentLength)
 }
 
-// serveIndex answers indexWithTables.
+// serveIndex answers readIndex. It streams the file, whose size a publisher has chosen.
 func (f *fetcher) serveIndex(w http.ResponseWriter, r *http.Request) error {
-	return serveChunk(w, r, func(s series, c chunk) ([]byte, error) { return f.disk.readIndex(r.Context(), s, c) })
+	return serveChunk(w, r, func(s series, c chunk) error {
+		return f.disk.readIndex(r.Context(), s, c, func(file *io.SectionReader) error {
+			sendToNode(w, file, file.Size())
+			return nil
+		})
+	})
 }
 
 // serveMedia answers readMedia.
@@ -252,27 +252,33 @@ func (f *fetcher) serveMedia(w http.ResponseWriter, r *http.Request) error {
 	if offsetErr != nil || sizeErr != nil || offset < 0 || size <= 0 || size > blockSize {
 		return errPeerRequest
 	}
-	return serveChunk(w, r, func(s series, c chunk) ([]byte, error) {
+	return serveChunk(w, r, func(s series, c chunk) error {
 		b := make([]byte, size)
-		return b, f.disk.readMedia(r.Context(), s, c, b, offset)
+		if err := f.disk.readMedia(r.Context(), s, c, b, offset); err != nil {
+			return err
+		}
+		sendToNode(w, bytes.NewReader(b), int64(size))
+		return nil
 	})
 }
 
-func serveChunk(w http.ResponseWriter, r *http.Request, read func(series, chunk) ([]byte, error)) error {
+func serveChunk(w http.ResponseWriter, r *http.Request, send func(series, chunk) error) error {
 	query := r.URL.Query()
 	s, seriesOK := parseSeries(query.Get("series"))
 	c, chunkOK := parseChunk(query.Get("chunk"))
 	if !seriesOK || !chunkOK {
 		return errPeerRequest
 	}
-	body, err := read(s, c)
-	if errors.Is(err, fs.ErrNotExist) {
-		body = nil
-	} else if err != nil {
+	if err := send(s, c); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	_, _ = w.Write(body) // fails only if the other node has given up
+	sendToNode(w, http.NoBody, 0)
 	return nil
+}
+
+func sendToNode(w http.ResponseWriter, body io.Reader, size int64) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(fetchTimeout)) // fails only if w has no deadlines
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
+	_, _ = io.Copy(w, body) // the other node notices a short response
 }

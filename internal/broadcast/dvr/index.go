@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"math"
 	"time"
+	"unsafe"
 
 	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -101,6 +102,41 @@ type index struct {
 
 	size      int64 // of the valid records, in bytes
 	mediaSize int64 // the bytes that they refer to
+}
+
+// dropClipData removes what only a clip needs, which is most of an index.
+func (x *index) dropClipData() {
+	for i := range x.formats {
+		if f := &x.formats[i]; !f.isAudio() { // a clip takes the few bytes for its audio from here
+			f.Track.Config = nil
+		}
+	}
+	for _, p := range x.pieces {
+		for i := range p.Media {
+			p.Media[i].table = nil
+		}
+	}
+}
+
+// memory returns the bytes of x, without the file to which its frame tables refer.
+func (x *index) memory() int {
+	size := int(unsafe.Sizeof(*x)) + len(x.Room) + len(x.Generation) + sliceMemory(x.formats) + sliceMemory(x.pieces)
+	for _, f := range x.formats {
+		size += len(f.Codecs) + len(f.Track.Kind) + len(f.Track.Codec) + cap(f.Track.Config)
+	}
+	for _, p := range x.pieces {
+		size += sliceMemory(p.Media)
+		for _, m := range p.Media {
+			size += len(m.Rendition)
+		}
+	}
+	return size
+}
+
+// sliceMemory returns the bytes of a slice's array, without what its elements refer to.
+func sliceMemory[T any](list []T) int {
+	var element T
+	return cap(list) * int(unsafe.Sizeof(element))
 }
 
 // appendRecord appends a record with a value as JSON, and any frame tables.

@@ -7,7 +7,9 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+	"unique"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/retry"
@@ -25,9 +27,10 @@ const (
 	openLifetime    = time.Second
 	failureLifetime = 10 * time.Second
 
-	listTimeout  = 3 * time.Second
-	maxListings  = 8   // at a time, for one request
-	listedMemory = 160 // bytes for each chunk of a listing
+	listTimeout = 3 * time.Second
+	maxListings = 8 // at a time, for one request
+	// listingCopies is how often a request holds each chunk: as listed, merged, and in its span.
+	listingCopies = 3
 
 	// storeName stands for the store in a list of unreachable nodes.
 	storeName = "(store)"
@@ -39,6 +42,12 @@ type heldChunk struct {
 	holder string // a node, or storeName
 }
 
+// newHeldChunk returns a chunk that does not refer to the name from which it was parsed.
+func newHeldChunk(c chunk, holder string) heldChunk {
+	c.stream = unique.Make(c.stream).Value()
+	return heldChunk{chunk: c, holder: holder}
+}
+
 // listing is what is known about some folders of a series. It is shared and must not be modified.
 type listing struct {
 	chunks   []heldChunk
@@ -46,6 +55,8 @@ type listing struct {
 	absent   absences
 	versions map[string]string // of one folder, by the nodes that have responded
 }
+
+func (l listing) memory() int { return sliceMemory(l.chunks) + sliceMemory(l.absent) }
 
 // holding is a node's part of a listing.
 type holding struct {
@@ -77,8 +88,9 @@ func (l *lister) apply(c cluster.Change) {
 	}
 }
 
-// list returns the listings of the days that have chunks between two times.
-func (l *lister) list(ctx context.Context, s series, from, to millis) ([]listing, error) {
+// list returns the listings of the days that have chunks between two times. It charges each as it
+// arrives, with the copies that a request makes of its chunks.
+func (l *lister) list(ctx context.Context, s series, from, to millis, charge func(bytes int) error) ([]listing, error) {
 	var folders []folder
 	for at := from.add(-chunkLength - maxPieceLength).time().Truncate(day); !at.After(to.time()); at = at.Add(day) {
 		folders = append(folders, folder{s, millisOf(at).day()})
@@ -86,7 +98,7 @@ func (l *lister) list(ctx context.Context, s series, from, to millis) ([]listing
 	nodes := make([]listing, len(folders))
 	err := forEach(ctx, len(folders), maxListings, func(i int) (err error) {
 		nodes[i], err = l.ofNodes(ctx, folders[i])
-		return err
+		return cmp.Or(err, charge(listingCopies*nodes[i].memory()))
 	})
 	if err != nil || l.store == nil {
 		return nodes, err
@@ -105,7 +117,7 @@ func (l *lister) list(ctx context.Context, s series, from, to millis) ([]listing
 	stored := make([]listing, len(folders))
 	err = forEach(ctx, len(folders), maxListings, func(i int) (err error) {
 		stored[i], err = l.ofStore(ctx, folders[i], nodes[i], storedDays)
-		return err
+		return cmp.Or(err, charge(listingCopies*stored[i].memory()))
 	})
 	return append(nodes, stored...), err
 }
@@ -192,7 +204,7 @@ func (l *lister) ofNodes(ctx context.Context, f folder) (listing, error) {
 		defer cancel()
 		result, lifetime := l.loadFromNodes(limited, f)
 		sortChunks(result.chunks)
-		return loaded[listing]{result, len(result.chunks) * listedMemory, lifetime}, ctx.Err()
+		return loaded[listing]{result, result.memory(), lifetime}, ctx.Err()
 	})
 }
 
@@ -225,7 +237,7 @@ func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, l
 		result.versions[id] = h.Version
 		for _, name := range h.Chunks {
 			if c, ok := parseChunk(name); ok {
-				result.chunks = append(result.chunks, heldChunk{chunk: c, holder: id})
+				result.chunks = append(result.chunks, newHeldChunk(c, id))
 			}
 		}
 		for _, name := range h.Open {
@@ -263,18 +275,22 @@ func (l *lister) serveList(ctx context.Context, query url.Values) (any, error) {
 	return l.holding(ctx, f)
 }
 
-// forEach calls do for the numbers below n, up to limit at a time, and joins their errors.
+// forEach calls do for the numbers below n, up to limit at a time, until one fails. It joins their errors.
 func forEach(ctx context.Context, n, limit int, do func(i int) error) error {
 	var running sync.WaitGroup
+	var failed atomic.Bool
 	slots, errs := make(semaphore, limit), make([]error, n)
 	for i := range n {
 		errs[i] = slots.acquire(ctx)
-		if errs[i] != nil {
+		if errs[i] != nil || failed.Load() {
 			break
 		}
 		running.Go(func() {
 			defer slots.release()
 			errs[i] = do(i)
+			if errs[i] != nil {
+				failed.Store(true)
+			}
 		})
 	}
 	running.Wait()

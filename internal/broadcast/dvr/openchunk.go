@@ -1,6 +1,7 @@
 package dvr
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
 )
 
+// digest stands in a map's key for bytes whose number a publisher chooses.
+type digest = [sha256.Size]byte
+
 // openChunk is a chunk that takes pieces. One goroutine uses it.
 type openChunk struct {
 	chunk
@@ -19,12 +23,12 @@ type openChunk struct {
 
 	index, media         *os.File
 	indexSize, mediaSize int64          // up to the last complete piece
-	formats              map[string]int // by their initialization section
+	formats              map[digest]int // by their initialization section
 }
 
 // create starts a chunk for a piece, which it does not add.
 func (d *disk) create(s series, st stream, keep int, first packager.Piece) (*openChunk, error) {
-	c := &openChunk{chunk: chunk{chunkID: chunkID{millisOf(first.Date), st}, keep: keep}, series: s, disk: d, formats: map[string]int{}}
+	c := &openChunk{chunk: chunk{chunkID: chunkID{millisOf(first.Date), st}, keep: keep}, series: s, disk: d, formats: map[digest]int{}}
 	if err := c.createFiles(); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
@@ -73,10 +77,11 @@ func (c *openChunk) append(p packager.Piece) error {
 		return extent{end - int64(size), int64(size)}
 	}
 	for _, m := range p.Media {
-		number, known := c.formats[string(m.Init)]
+		key := sha256.Sum256(m.Init)
+		number, known := c.formats[key]
 		if !known {
 			number = len(c.formats)
-			c.formats[string(m.Init)] = number
+			c.formats[key] = number
 			stored.Formats = append(stored.Formats, format{place(len(m.Init), m.Init), m.Codecs, m.Track})
 		}
 		before := len(tables)

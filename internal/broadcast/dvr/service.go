@@ -109,7 +109,7 @@ func New(cfg Config) *Service {
 	s.fetcher = &fetcher{
 		self: cfg.Node.ID, rpc: cfg.RPC, disk: disk, store: cfg.Store, log: cfg.Log,
 		indexes: newCache[indexKey, *index](indexCache, caches.Part(memory.HLS)), blocks: newCache[blockKey, []byte](blockCache, caches.Part(memory.HLS)),
-		nodeLoads: make(semaphore, maxIndexLoads), storeLoads: make(semaphore, maxIndexLoads),
+		nodeLoads: newIndexLoader(caches.Part(memory.HLS)), storeLoads: newIndexLoader(caches.Part(memory.HLS)),
 	}
 	if _, err := os.Stat(cfg.Dir); err == nil {
 		signal(s.inUse)

@@ -58,7 +58,7 @@ func (l *lister) ofStore(ctx context.Context, f folder, nodes listing, storedDay
 		} else if !isToday && hasVersions {
 			next.refreshAt = nextRefresh(f, len(chunks) == 0, now)
 		}
-		return loaded[storeListing]{next, len(next.chunks) * listedMemory, storeListingLifetime}, ctx.Err()
+		return loaded[storeListing]{next, next.memory(), storeListingLifetime}, ctx.Err()
 	})
 	return result.listing, err
 }
@@ -85,7 +85,7 @@ func (l *lister) loadFromStore(ctx context.Context, f folder, storedDays func() 
 		chunks = nil
 		return l.store.Walk(ctx, f.seriesName(), f.day, func(o store.Listed) error {
 			if c, ok := parseChunk(o.Name); ok {
-				chunks = append(chunks, heldChunk{chunk: c, holder: storeName})
+				chunks = append(chunks, newHeldChunk(c, storeName))
 			}
 			return nil
 		})

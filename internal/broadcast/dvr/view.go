@@ -16,8 +16,8 @@ const (
 	maxLoads = 8
 	// maxEntries limits the pieces of a playlist or clip. Twelve hours have about 7,200.
 	maxEntries = 50_000
-	// entryMemory estimates the bytes that a request needs for each piece.
-	entryMemory = 600
+	// entryMemory estimates the bytes that a request needs for each piece, besides its index.
+	entryMemory = 300
 
 	// maxKeyframeAge is how far before its start a playlist or clip looks for a keyframe.
 	maxKeyframeAge = 10 * time.Minute
@@ -46,7 +46,8 @@ type View struct {
 	cutoff  millis
 }
 
-// View returns the past of a room with dvr. charge is told of the memory that the request holds.
+// View returns the past of a room with dvr. charge is told of the memory that the request holds, from
+// several goroutines.
 func (s *Service) View(room cluster.Room, sight Sight, charge func(bytes int) error) View {
 	now := time.Now()
 	return View{service: s, room: room, series: seriesOf(room), sight: sight, charge: charge, now: millisOf(now), cutoff: cutoff(room.DVR, now)}
@@ -95,7 +96,7 @@ func (v View) Spans(ctx context.Context, r Range) (list []Span, unreachable []st
 				result.spans[i].Bytes += c.bytes
 			}
 		}
-		return result, len(spans) * listedMemory, err
+		return result, sliceMemory(result.spans), err
 	})
 	for _, s := range all.spans {
 		if s.To.After(r.From) && (r.To.IsZero() || s.From.Before(r.To)) {
@@ -143,10 +144,7 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 	if from > to || v.sight == (Sight{}) {
 		return nil, nil, nil
 	}
-	days, err := v.service.lister.list(ctx, v.series, from.add(-maxKeyframeAge), to)
-	if err == nil {
-		err = v.charge(2 * countChunks(days) * listedMemory)
-	}
+	days, err := v.service.lister.list(ctx, v.series, from.add(-maxKeyframeAge), to, v.charge)
 	if err == nil {
 		err = v.service.turn.acquire(ctx)
 	}
@@ -291,20 +289,20 @@ func (v View) overlapping(ctx context.Context, s span, from, to millis) (list []
 	if err := v.charge(count * entryMemory); err != nil {
 		return nil, false, err
 	}
-	indexes, errs := make([]*index, len(chunks)), make([]error, len(chunks))
-	if err := forEach(ctx, len(chunks), maxLoads, func(i int) error {
-		indexes[i], errs[i] = v.index(ctx, chunks[i])
-		return nil
+	indexes := make([]*index, len(chunks))
+	if err := forEach(ctx, len(chunks), maxLoads, func(i int) (err error) {
+		indexes[i], err = v.index(ctx, chunks[i])
+		if errors.Is(err, errGone) { // it was deleted after it was listed
+			indexes[i] = new(index)
+		} else if err != nil {
+			return err
+		}
+		return v.charge(indexes[i].memory()) // the request may hold it for longer than the cache does
 	}); err != nil {
 		return nil, false, err
 	}
 	list = make([]entry, 0, count)
 	for i, x := range indexes {
-		if errors.Is(errs[i], errGone) { // it was deleted after it was listed
-			x = new(index)
-		} else if errs[i] != nil {
-			return nil, false, errs[i]
-		}
 		for j := range x.pieces {
 			if p := &x.pieces[j]; p.Date >= v.cutoff && p.end() > from && p.Date < to {
 				list = append(list, entry{p, chunks[i], x})

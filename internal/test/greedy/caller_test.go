@@ -41,6 +41,8 @@ type caller struct {
 	rooms []string
 	video video
 
+	baseline usage // the node's memory before the caller came
+
 	secret string // of the stream key or the invite
 	joins  []func() string
 

@@ -73,6 +73,7 @@ func run(t *testing.T, s scenario) {
 	before := n.settledMemory(t)
 
 	c := newCaller(t, n, s)
+	c.baseline = before
 	s.way.drivers[s.stage](c)
 	c.grow()
 	growth := n.wantExplained(t, before)

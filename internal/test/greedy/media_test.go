@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -31,6 +33,7 @@ type frame struct {
 	key        bool
 	units      [][]byte
 	audio      []byte
+	annexB     bool // the RTMP client cannot read it, and so puts no parameter sets in a sequence header, which is limited
 	unfinished bool // the end of the video is withheld, and nothing follows
 }
 
@@ -73,10 +76,36 @@ func (v video) frame(n, extra, number int, at time.Duration) frame {
 	return frame{at: at, key: n == 0, units: units, audio: append([]byte{0xfc}, tail...)}
 }
 
-// lengthPrefixed returns the video as bridge.Frame has it.
+// withLargeFormat returns a keyframe with 60 further parameter sets of 2 KB. The last depends on a number.
+func (f frame) withLargeFormat(number int) frame {
+	// A baseline SPS of 320x240 and a PPS, as the bits before and after their IDs (H.264 section 7.3.2).
+	kinds := [][2]string{{"01100111" + "01000010" + "11000000" + "00011110", "1" + "011" + "010" + "0" + "000010100" + "0001111" + "11001"}, {"01101000", "1" + "00111000111" + "1001"}}
+	var sets [][]byte
+	for _, kind := range kinds {
+		for id := 1; id <= 30; id++ {
+			code := strconv.FormatInt(int64(id+1), 2)
+			bits := kind[0] + strings.Repeat("0", len(code)-1) + code + kind[1]
+			set := make([]byte, (len(bits)+7)/8)
+			for i := range len(bits) {
+				set[i/8] |= (bits[i] - '0') << (7 - i%8)
+			}
+			sets = append(sets, append(set, padding()[:2000]...))
+		}
+	}
+	sets[len(sets)-1] = strconv.AppendInt(sets[len(sets)-1], int64(number), 10)
+	f.units = slices.Insert(f.units, len(f.units)-1, sets...)
+	f.annexB = true
+	return f
+}
+
+// lengthPrefixed returns the video as bridge.Frame has it, unless f.annexB is set.
 func (f frame) lengthPrefixed() (data []byte) {
 	for _, unit := range f.units {
-		data = append(binary.BigEndian.AppendUint32(data, uint32(len(unit))), unit...)
+		prefix := uint32(len(unit))
+		if f.annexB {
+			prefix = 1
+		}
+		data = append(binary.BigEndian.AppendUint32(data, prefix), unit...)
 	}
 	return data
 }
@@ -135,6 +164,10 @@ func (p *greedyPublisher) grow() bool {
 		p.at += frameInterval
 		p.number++
 		f := p.video.frame(n%len(p.video), extra, p.number, p.at)
+		if p.size.newFormats {
+			time.Sleep(frameInterval)
+			f = p.video.frame(0, extra, p.number, p.at).withLargeFormat(p.number)
+		}
 		isLast := n == frames-1 || p.growth.Err() != nil
 		f.unfinished = isLast && p.stage == stalled
 		if err := p.stream.write(f); err != nil || isLast {

@@ -11,3 +11,11 @@ func TestPastOfEachSize(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeFormatsInOtherOutputs(t *testing.T) {
+	for _, o := range []output{hls, recording, destinations, rtspPlayers} {
+		t.Run(o.name, func(t *testing.T) {
+			run(t, scenario{credential: tenant, way: rtmpWay("RTMP", false), stage: live, size: largeFormats, output: o})
+		})
+	}
+}

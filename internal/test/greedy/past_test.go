@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,10 @@ func TestPast(t *testing.T) {
 	// The pieces are larger than the block that a response holds.
 	seconds := size{name: "a few seconds", sessions: 4, frames: 50, frameBytes: 128 << 10}
 	run(t, scenario{credential: tenant, way: rtmpWay("RTMP", false), stage: live, size: seconds, output: past})
+}
+
+func TestPastWithLargeFormats(t *testing.T) {
+	run(t, scenario{credential: tenant, way: rtmpWay("RTMP", false), stage: live, size: largeFormats, output: past})
 }
 
 // storedSpan is a span of one of the caller's rooms.
@@ -45,18 +50,23 @@ func (s storedSpan) request(i int) string {
 	}[i%pastRequests]
 }
 
-// storedSpans returns the last span of each room that can be played now.
+// storedSpans returns the spans that can be played now, the newest of each room first.
 func (c *caller) storedSpans() (list []storedSpan) {
 	for _, room := range c.rooms {
-		spans, index := c.owner.do(c.ctx, "GET", "/v1/rooms/"+room+"/dvr", ""), c.owner.do(c.ctx, "GET", "/dvr/"+room+"/index.m3u8", "")
-		if spans.err() != nil || index.err() != nil {
+		spans := c.owner.do(c.ctx, "GET", "/v1/rooms/"+room+"/dvr", "")
+		if spans.err() != nil {
 			continue
 		}
-		items, renditions := decode[struct{ Items []fixture.DVRSpan }](c.t, spans.body).Items, fixture.HLSRenditions(room, index.body)
-		playlist := path.Join("/dvr", strings.TrimPrefix(renditions[len(renditions)-1], "/hls"))
-		pieces := fixture.HLSParse(playlist, c.owner.do(c.ctx, "GET", playlist, "").body).Segments
-		if len(items) > 0 && len(pieces) > 0 {
-			list = append(list, storedSpan{items[len(items)-1], room, playlist, pieces})
+		for _, span := range slices.Backward(decode[struct{ Items []fixture.DVRSpan }](c.t, spans.body).Items) {
+			index := c.owner.do(c.ctx, "GET", "/dvr/"+room+"/index.m3u8"+span.Query(), "")
+			if index.err() != nil {
+				continue
+			}
+			renditions := fixture.HLSRenditions(room, index.body)
+			playlist, _, _ := strings.Cut(path.Join("/dvr", strings.TrimPrefix(renditions[len(renditions)-1], "/hls")), "?")
+			if pieces := fixture.HLSParse(playlist, c.owner.do(c.ctx, "GET", playlist+span.Query(), "").body).Segments; len(pieces) > 0 {
+				list = append(list, storedSpan{span, room, playlist, pieces})
+			}
 		}
 	}
 	return list
@@ -80,6 +90,7 @@ func readPast(c *caller) {
 	for i := range pastRequests {
 		c.owner.must(c.t, "GET", request(i), "")
 	}
+	c.node.wantExplained(c.t, c.baseline) // before the many requests, whose generous charges could hide something
 	c.open(500, func(ctx context.Context, i int) error { return c.owner.do(ctx, "GET", request(i), "").err() })
 	c.open(200, func(ctx context.Context, i int) error { return c.readSlowly(ctx, request(i)) })
 	const streams = 100

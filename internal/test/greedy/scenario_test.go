@@ -41,12 +41,14 @@ type size struct {
 	sessions    int
 	frames      int // that each publisher sends as fast as the node reads them
 	frameBytes  int
+	newFormats  bool // the frames are keyframes in real time, each with large and changed parameter sets
 }
 
 var (
-	manySmall = size{name: "many small", connections: 8000, inputShare: 8, sessions: 160, frames: 12, frameBytes: 64 << 10}
-	fewLarge  = size{name: "few large", connections: 6000, inputShare: 1, sessions: 32, frames: 2, frameBytes: 7500 << 10}
-	fast      = size{name: "faster than real time", connections: 6000, inputShare: 1, sessions: 4, frames: 120, frameBytes: 1 << 20}
+	manySmall    = size{name: "many small", connections: 8000, inputShare: 8, sessions: 160, frames: 12, frameBytes: 64 << 10}
+	fewLarge     = size{name: "few large", connections: 6000, inputShare: 1, sessions: 32, frames: 2, frameBytes: 7500 << 10}
+	fast         = size{name: "faster than real time", connections: 6000, inputShare: 1, sessions: 4, frames: 120, frameBytes: 1 << 20}
+	largeFormats = size{name: "large formats", sessions: 4, frames: 250, newFormats: true}
 )
 
 // scenario is one greedy caller.
