@@ -41,7 +41,7 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	place := &clipPlace{holder: p.meter.owner.Holder, isLong: length > shortClip, cancel: cancel}
+	place := &clipPlace{holder: p.meter.owner.Holder, room: p.room.Name, isLong: length > shortClip, cancel: cancel}
 	if err := h.clips.take(place); err != nil {
 		return err
 	}

@@ -14,9 +14,22 @@ const maxClips, maxClipsPerAddress = 8, 2
 // clipPlace is a clip that is being written.
 type clipPlace struct {
 	holder fairshare.Holder
+	room   string
 	isLong bool
 	cancel context.CancelFunc
 }
+
+// clipShares counts clips by their clients, and by the rooms that they come from.
+type clipShares struct{ clients, rooms fairshare.Shares }
+
+func (s *clipShares) add(p *clipPlace) {
+	s.clients.Add(p.holder)
+	s.rooms.Add(p.source())
+}
+
+func (s *clipShares) of(p *clipPlace) int { return s.clients.Of(p.holder) + s.rooms.Of(p.source()) }
+
+func (p *clipPlace) source() fairshare.Holder { return fairshare.Holder{Identity: p.room} }
 
 // clipLimiter limits the clips that are being written. The zero value is ready.
 type clipLimiter struct {
@@ -24,15 +37,16 @@ type clipLimiter struct {
 	places []*clipPlace
 }
 
-// take adds a place. If all are taken, it cancels the newest clip of a caller that has more.
+// take adds a place. If all are taken, it cancels the newest clip of a client and room that have more.
 func (l *clipLimiter) take(p *clipPlace) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var shares fairshare.Shares
-	shares.Add(p.holder)
-	ofAddress := 0
+	var shares clipShares
+	shares.add(p)
+	ofAddress, hasLong := 0, false
 	for _, other := range l.places {
-		shares.Add(other.holder)
+		shares.add(other)
+		hasLong = hasLong || other.isLong && other.holder.Credential == p.holder.Credential
 		if other.holder.Subnet == p.holder.Subnet {
 			ofAddress++
 		}
@@ -40,21 +54,21 @@ func (l *clipLimiter) take(p *clipPlace) error {
 	switch {
 	case ofAddress >= maxClipsPerAddress:
 		return problem.Newf("overloaded", "This address is downloading %d clips already. Retry when one has finished.", maxClipsPerAddress)
-	case p.isLong && slices.ContainsFunc(l.places, func(other *clipPlace) bool { return other.isLong }):
-		return problem.Newf("overloaded", "This node is writing another clip of more than 10 minutes.")
+	case p.isLong && hasLong:
+		return problem.Newf("overloaded", "This node is writing another clip of more than 10 minutes for these credentials. Retry when it has finished.")
 	case len(l.places) < maxClips:
 		l.places = append(l.places, p)
 		return nil
 	}
 	victim := 0
 	for i, other := range l.places {
-		if shares.Of(other.holder) >= shares.Of(l.places[victim].holder) {
+		if shares.of(other) >= shares.of(l.places[victim]) {
 			victim = i
 		}
 	}
 	// One more clip of an address is not enough, or equal callers would end each other's.
 	const margin = 2
-	if shares.Of(l.places[victim].holder) <= shares.Of(p.holder)+margin {
+	if shares.of(l.places[victim]) <= shares.of(p)+margin {
 		return problem.Newf("overloaded", "This node is writing %d clips already.", maxClips)
 	}
 	l.places[victim].cancel()

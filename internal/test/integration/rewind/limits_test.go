@@ -4,10 +4,12 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
@@ -19,14 +21,15 @@ import (
 const shortClip, longClip = fixture.DVRClip + "?from=10m&to=now", fixture.DVRClip + "?from=11m&to=now"
 
 // startDownload requests a clip for a client behind the proxy, and leaves its body unread.
-func startDownload(t *testing.T, n fixture.Node, host int, path string) io.ReadCloser {
+func startDownload(t *testing.T, n fixture.Node, host int, path string, headers ...string) io.ReadCloser {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.LocalURL()+path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	header := fixture.ForwardedFor(host)
-	req.Header.Set(header[0], header[1])
+	for header := range slices.Chunk(append(fixture.ForwardedFor(host), headers...), 2) {
+		req.Header.Set(header[0], header[1])
+	}
 	resp, err := sim.Client(t).Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -104,6 +107,34 @@ func TestAnonymousClipsGiveWay(t *testing.T) {
 		fixture.HLSGet(t, b.Node, "", shortClip, append(fixture.BearerOf("watch-key-1"), fixture.ForwardedFor(6)...)...)
 		if _, err := io.Copy(io.Discard, last); err == nil {
 			t.Error("the newest anonymous clip is complete, want it ended")
+		}
+	})
+}
+
+func TestTenantsAndRoomsShareTheClips(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.WithDVR, fixture.WithKeys(t), func(c *gateway.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
+		for _, name := range []string{"demo", "other"} {
+			n.CreateRoom(t, "all-admin-key", `{"name":"`+name+`","hls":true,"public":true,"dvr":{"viewers":true}}`)
+		}
+		tokenOf := func(identity, room string) string {
+			return fixture.Mint(t, fixture.ClaimsWith(identity, room, auth.Publish, auth.Record, auth.Subscribe))
+		}
+		fixture.HLSPublish(t, n, "other", tokenOf("bob", "other"), fixture.HLSVideo())
+		publishLargeClip(t, n, "publish-key")
+
+		ann := fixture.BearerOf(tokenOf("ann", "demo"))
+		long := startDownload(t, n, 1, longClip, ann...)
+		fixture.HLSGet(t, n, "overloaded", longClip, ann...)
+		fixture.HLSGet(t, n, "", "/dvr/other/clip.mp4?from=12m&to=10s", fixture.BearerOf(tokenOf("bob", "other"))...)
+		time.Sleep(time.Second)
+		for i := range 7 {
+			startDownload(t, n, 2+i/2, shortClip)
+		}
+		fixture.HLSGet(t, n, "", "/dvr/other/clip.mp4?from=1m&to=10s", fixture.ForwardedFor(9)...)
+		if _, err := io.Copy(io.Discard, long); err != nil {
+			t.Errorf("got %v for the tenant's only clip, want an anonymous one ended", err)
 		}
 	})
 }
