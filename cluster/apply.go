@@ -96,6 +96,8 @@ func (t *txn) run(c command) result {
 		return dispatch(c, t.updateRoom)
 	case deleteRoom:
 		return dispatch(c, t.deleteRoom)
+	case createRoomV5, updateRoomV5, deleteRoomV5:
+		return dispatch(c, func(b roomChangeBody) result { return t.changeRoom(c.kind, b) })
 	case revoke:
 		return dispatch(c, t.revoke)
 	case unrevoke:

@@ -38,8 +38,11 @@ const (
 	createRoomV4
 	updateRoomV4
 	putEntryV4
+	createRoomV5
+	updateRoomV5
+	deleteRoomV5
 
-	lastKind = putEntryV4
+	lastKind = deleteRoomV5
 )
 
 // Command versions. Version 1 added removeNode.
@@ -47,7 +50,8 @@ const (
 	tableVersion   = 2 // added entries, and the room fields of Room.hasV2Fields
 	itemVersion    = 3 // added items, and the room fields of Room.hasV3Fields
 	creatorVersion = 4 // added Item.Version, shareTable, and the room fields of Room.hasV4Fields
-	commandVersion = creatorVersion
+	changeVersion  = 5 // added Node.ChangeRoom
+	commandVersion = changeVersion
 )
 
 // needs returns the command version that introduced k.
@@ -55,6 +59,8 @@ func (k kind) needs() int {
 	switch {
 	case k > lastKind:
 		return commandVersion + 1
+	case k > putEntryV4:
+		return changeVersion
 	case k > updateRoomV3:
 		return creatorVersion
 	case k > updateRoomV2:
@@ -71,10 +77,12 @@ func (k kind) needs() int {
 // operation returns the oldest kind that does the same as k.
 func (k kind) operation() kind {
 	switch k {
-	case createRoomV2, createRoomV3, createRoomV4:
+	case createRoomV2, createRoomV3, createRoomV4, createRoomV5:
 		return createRoom
-	case updateRoomV2, updateRoomV3, updateRoomV4:
+	case updateRoomV2, updateRoomV3, updateRoomV4, updateRoomV5:
 		return updateRoom
+	case deleteRoomV5:
+		return deleteRoom
 	case putItemV4:
 		return putItem
 	case putEntryV4:

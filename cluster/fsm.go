@@ -77,7 +77,8 @@ const (
 	tableSchema   = 3 // holds data of command version 2
 	itemSchema    = 4 // holds data of command version 3
 	creatorSchema = 5 // holds data of command version 4
-	schema        = creatorSchema
+	changeSchema  = 6 // holds data of command version 5
+	schema        = changeSchema
 )
 
 // baseBuckets returns the buckets that every schema has.

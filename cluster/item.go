@@ -115,7 +115,7 @@ func (i Item) validate() error {
 	switch {
 	case i.Kind.Limit() == 0:
 		return fmt.Errorf("%w: unknown kind of item %q", ErrInvalid, i.Kind)
-	case i.Version > commandVersion:
+	case i.Version > creatorVersion:
 		return fmt.Errorf("%w: unknown version %d of an item", ErrInvalid, i.Version)
 	case !isValidKey(i.Room) || !isValidKey(i.Name) || strings.ContainsRune(i.Room+i.Name, 0):
 		return fmt.Errorf("%w: the room and the name of an item must be 1 to %d bytes without NUL", ErrInvalid, maxName)

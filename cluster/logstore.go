@@ -324,6 +324,7 @@ const (
 	v2Flag = 0x80
 	v3Flag = 0x40
 	v4Flag = 0x20
+	v5Flag = 0x10
 )
 
 func encodeEntry(l *raft.Log) []byte {
@@ -337,6 +338,8 @@ func encodeEntry(l *raft.Log) []byte {
 		logType |= v3Flag
 	case creatorVersion:
 		logType |= v4Flag
+	case changeVersion:
+		logType |= v5Flag
 	}
 	b = append(b, logType)
 	var at int64
@@ -367,7 +370,7 @@ func decodeEntry(index uint64, v []byte) (raft.Log, error) {
 		return raft.Log{}, fmt.Errorf("%w: log entry %d", ErrDamaged, index)
 	}
 	l := raft.Log{
-		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ (v2Flag | v3Flag | v4Flag)),
+		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ (v2Flag | v3Flag | v4Flag | v5Flag)),
 		Data: append([]byte{}, rest[extensions:]...), // bbolt's slices are valid only during the transaction
 	}
 	if extensions > 0 {

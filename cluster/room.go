@@ -53,7 +53,7 @@ type Room struct {
 type DVR struct {
 	Keep    int       // seconds
 	Viewers bool      // viewers may see the past
-	Started time.Time // when it was turned on; what was stored with another value is erased
+	Started time.Time // when it was turned on; it names the video that is stored from then on
 	Erased  time.Time `json:",omitzero"` // everything before it is erased
 }
 

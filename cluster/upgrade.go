@@ -38,6 +38,8 @@ func outdated(members []Member, version int) (names []string) {
 // minVersion returns the command version that a node needs to hold this state.
 func minVersion(tx *bbolt.Tx) int {
 	switch stored := getUint(tx, schemaKey); {
+	case stored >= changeSchema:
+		return changeVersion
 	case stored >= creatorSchema:
 		return creatorVersion
 	case stored >= itemSchema:
@@ -63,7 +65,7 @@ func (t *txn) runGated(c command) result {
 	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), needs); len(old) > 0 {
 		return result{Code: upgrade, Outdated: old}
 	}
-	raised := map[int]uint64{tableVersion: tableSchema, itemVersion: itemSchema, creatorVersion: creatorSchema}[needs]
+	raised := map[int]uint64{tableVersion: tableSchema, itemVersion: itemSchema, creatorVersion: creatorSchema, changeVersion: changeSchema}[needs]
 	t.recordErr(putUint(t.tx, schemaKey, raised))
 	t.listsChanged = true
 	return t.run(c)
