@@ -20,7 +20,7 @@ func openRecordingSpace(g *Gateway) (feature, error) {
 	return feature{}, nil
 }
 
-// left is a diskqueue.SharedSpace.
+// left is a diskspace.Shared.
 func (s *recordingSpace) left() (bytes int64, shared bool) {
 	if a := s.archive.Load(); a != nil && len(a.Running("")) > 0 {
 		return a.Space()

@@ -39,7 +39,7 @@ type Config struct {
 	MaxBytes int64  // of the events in the outbox
 	Log      *slog.Logger
 
-	SharedSpace func() (left int64, shared bool) // see diskqueue.SharedSpace; may be nil
+	SharedSpace func() (left int64, shared bool) // see diskspace.Shared; may be nil
 }
 
 // Stats describes the outbox and counts events since Open.

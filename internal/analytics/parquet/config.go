@@ -32,7 +32,7 @@ type Config struct {
 	MaxBacklog int64         // bytes of waiting events, above which the oldest are dropped; 0: 256 MiB
 	Log        *slog.Logger  // nil disables logging
 
-	SharedSpace func() (left int64, shared bool) // see diskqueue.SharedSpace; may be nil
+	SharedSpace func() (left int64, shared bool) // see diskspace.Shared; may be nil
 }
 
 // scheme matches the start of a URL, but not a drive letter.

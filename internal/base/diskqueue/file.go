@@ -22,6 +22,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/sluicemedia/sluice/internal/base/boltfile"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // MetaBucket is the bucket that holds a file's format and ID.
@@ -45,7 +46,7 @@ var errNewerFormat = errors.New("the outbox was written by a later version")
 // File is a bbolt file whose methods return an error where corruption makes bbolt panic.
 type File struct {
 	// SharedSpace may be set before the first Append.
-	SharedSpace SharedSpace
+	SharedSpace diskspace.Shared
 
 	path string
 	id   string

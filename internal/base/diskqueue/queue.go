@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // The keys of recordsBucket are eight-byte numbers, up to the bucket's sequence. A value is
@@ -34,7 +36,7 @@ type QueueConfig struct {
 	MaxBytes int64 // of the records on disk
 	Log      *slog.Logger
 
-	SharedSpace SharedSpace // may be nil
+	SharedSpace diskspace.Shared // may be nil
 }
 
 // Record is an element of a Queue.

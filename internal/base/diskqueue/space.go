@@ -32,11 +32,8 @@ const (
 	shrinkSuffix     = ".shrinking"
 )
 
-// SharedSpace returns the free bytes that another writer on the same disk can still use, or false
-// while there is none. A File grows to at most a quarter of the sum of them and its own size.
-type SharedSpace func() (left int64, shared bool)
-
-// spare returns the bytes by which a file of the given size may grow, which may be negative.
+// spare returns the bytes by which a file of the given size may grow, which may be negative. Beside
+// another writer, it grows to at most a quarter of the sum of that one's space and its own size.
 func (f *File) spare(size, free int64) int64 {
 	spare := free - diskspace.Reserve - workspace
 	if f.SharedSpace != nil {
