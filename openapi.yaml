@@ -38,6 +38,8 @@ tags:
     description: Presence and calls between identities (docs/ringing.md). All routes require the grant `call`, whose patterns name the identities that the bearer may call and see.
   - name: recordings
     description: Recording rooms to files (docs/recording.md).
+  - name: storage
+    description: Disk use and orphaned DVR video (docs/backup.md).
   - name: cluster
     description: Nodes and room placement (docs/cluster.md). Any node serves these routes. A standalone node is a cluster of one.
   - name: webhooks
@@ -511,6 +513,84 @@ paths:
           description: It is no longer served.
           headers:
             Sluice-Erased-To: { schema: { type: string }, description: "The time that the node used for `to`, in RFC 3339 and UTC." }
+        default: { $ref: "#/components/responses/problem" }
+    options: *options
+  /v1/rooms/{room}/dvr/adopt:
+    parameters: [{ $ref: "#/components/parameters/room" }]
+    post:
+      tags: [storage]
+      summary: Adopt a room's orphans
+      description: |
+        Requires `admin` on all rooms. Adds the orphaned DVR video of this name to the room, where only `record` sees it. Turns on `hls` and
+        `dvr`, and raises `dvr.keep` to the longest value with which that video was written. 404 `not-found` if there is none.
+      responses: &orphans
+        "200":
+          description: The orphans that were found.
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: false
+                required: [bytes, from, to, unreachable]
+                properties:
+                  bytes: { type: integer }
+                  from: { $ref: "#/components/schemas/time" }
+                  to: { $ref: "#/components/schemas/time" }
+                  keep: { type: integer, description: "The room's `dvr.keep` after an adoption." }
+                  unreachable: { type: array, items: { type: string }, description: The nodes that may hold more. Repeat the request when they are back. }
+        default: { $ref: "#/components/responses/problem" }
+    options: *options
+  /v1/rooms/{room}/dvr/orphans:
+    parameters: [{ $ref: "#/components/parameters/room" }]
+    delete:
+      tags: [storage]
+      summary: Erase a room's orphans
+      description: |
+        Requires `admin` on all rooms. The room need not exist. Any parameter is refused. 404 `not-found` if there are no orphans, and
+        409 `store-foreign` if another installation may have written them.
+      responses: *orphans
+    options: *options
+  /v1/storage:
+    get:
+      tags: [storage]
+      summary: Show disk use and stored video
+      description: |
+        Requires `admin`, and lists the rooms of the token that have stored video, deleted ones included. `nodes` and `store` are empty
+        without `admin` on all rooms. The figures of a large store may be 15 minutes old.
+      parameters: &storageParameters
+        - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
+      responses: &storage
+        "200":
+          description: One page of the rooms, by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: false
+                required: [items, next, nodes, store, unreachable]
+                properties:
+                  items: { type: array, items: { $ref: "#/components/schemas/roomStorage" } }
+                  next: { $ref: "#/components/schemas/next" }
+                  nodes: { type: array, items: { $ref: "#/components/schemas/nodeStorage" } }
+                  store:
+                    type: [object, "null"]
+                    description: "`null` without `--dvr-store`, or if that cannot be listed."
+                    additionalProperties: false
+                    required: [foreign]
+                    properties:
+                      foreign: { type: boolean, description: Another installation may have written the orphans in the store. }
+                  unreachable: { type: array, items: { type: string }, description: "The nodes whose video is missing, and `(store)` for a store." }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [storage], summary: Same as GET, parameters: *storageParameters, responses: *storage }
+    options: *options
+  /v1/storage/adopt:
+    post:
+      tags: [storage]
+      summary: Adopt the prefix of the DVR store
+      description: Requires `admin` on all rooms. Declares that no other installation uses the prefix of `--dvr-store`. 404 `not-found` without a store.
+      responses:
+        "204": { description: "The orphans in the store now expire, and can be erased." }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /dvr/{room}/index.m3u8:
@@ -2540,6 +2620,40 @@ components:
             audio: { type: string, enum: [no-ffmpeg, not-converted], description: Why viewers get no sound. }
             video: { type: string, enum: [no-ffmpeg, not-converted], description: Why WebRTC viewers get no video of a stream with B-frames. }
       example: { name: demo, title: Town hall, poster: "https://example.org/hall.jpg", live: true, audience: 42 }
+    storedVideo:
+      type: object
+      additionalProperties: false
+      required: [bytes, from, to]
+      properties:
+        bytes: { type: integer }
+        from: { type: [string, "null"], format: date-time, description: "The start of the oldest chunk, or `null` if there is none." }
+        to: { type: [string, "null"], format: date-time }
+    roomStorage:
+      type: object
+      additionalProperties: false
+      required: [room, exists, dvr, recordings, orphans]
+      properties:
+        room: { type: string }
+        exists: { type: boolean, description: The registry has a permanent room of this name. }
+        dvr: { $ref: "#/components/schemas/storedVideo" }
+        orphans: { $ref: "#/components/schemas/storedVideo" }
+        recordings:
+          type: object
+          additionalProperties: false
+          required: [count, bytes]
+          properties:
+            count: { type: integer }
+            bytes: { type: integer }
+    nodeStorage:
+      type: object
+      additionalProperties: false
+      required: [node, dvr_bytes, dvr_limit_bytes, dvr_free_bytes, recordings_free_bytes]
+      properties:
+        node: { type: string }
+        dvr_bytes: { type: integer, description: "The size of `--dvr-dir`, with its orphans." }
+        dvr_limit_bytes: { type: integer, description: The size beyond which the node evicts video. }
+        dvr_free_bytes: { type: [integer, "null"], description: "The free space on the disk of `--dvr-dir`, if the system reports it." }
+        recordings_free_bytes: { type: [integer, "null"], description: "Likewise for `--record-dir`." }
     span:
       type: object
       additionalProperties: false

@@ -140,7 +140,7 @@ type Config struct {
 	HLSMaxRooms          int      `name:"hls-max-rooms" group:"Broadcast" default:"64" placeholder:"N" help:"Maximum number of rooms that this node packages as HLS at once. Each keeps 60 s of media in memory."`
 	HLSCache             Size     `name:"hls-cache" group:"Broadcast" default:"256MiB" placeholder:"SIZE" help:"Memory for recently requested HLS playlists and segments."`
 	DVRDir               string   `name:"dvr-dir" group:"Broadcast" placeholder:"DIR" help:"Directory for the past of rooms with dvr. Each node needs its own. Empty: the dvr subdirectory of --data."`
-	DVRSize              Size     `name:"dvr-size" group:"Broadcast" default:"0" placeholder:"SIZE" help:"Maximum size of --dvr-dir. Beyond it, the room that holds the most loses its oldest minutes. 0: half of the space above --record-min-free."`
+	DVRSize              Size     `name:"dvr-size" group:"Broadcast" default:"0" placeholder:"SIZE" help:"Maximum size of --dvr-dir. Beyond it, the largest room of the tenant that holds the most loses its oldest minutes. 0: half of the space above --record-min-free."`
 	DVRStore             string   `name:"dvr-store" group:"Broadcast" placeholder:"URL" help:"Storage for the past of rooms, such as s3://bucket/dvr. It has the form, server and credentials of --record-store, and another prefix. Empty: keep it in --dvr-dir."`
 	HLSJSURL             string   `name:"hlsjs-url" group:"Broadcast" default:"https://cdn.jsdelivr.net/npm/hls.js@1.7.5/dist/hls.min.js" off:"off" placeholder:"URL" help:"Where the player page loads hls.js from if this build does not embed it. Browsers accept only the file of the default, or hls.min.mjs of the same version. off: use only the browser's own HLS."`
 

@@ -30,6 +30,7 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		FFmpeg:         c.examineFFmpeg,
 		Kafka:          c.examineKafka,
 		HLSJS:          c.hlsjsSource(),
+		Orphans:        c.roomsWithOrphans(),
 	}
 	for _, w := range c.inputWarnings() {
 		n.AccessWarnings = append(n.AccessWarnings, doctor.Result{Verdict: doctor.Warning, Seen: w.Error(), Remedy: "correct the file or setting: docs/reference/configuration.md"})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -11,6 +12,14 @@ import (
 )
 
 func (c *Config) dvrDir() string { return cmp.Or(c.DVRDir, filepath.Join(c.Data, "dvr")) }
+
+// orphanFile is where a node names the rooms with orphans for the doctor, which cannot read its registry.
+func (c *Config) orphanFile() string { return filepath.Join(c.Data, "dvr-orphans.txt") }
+
+func (c *Config) roomsWithOrphans() []string {
+	text, _ := os.ReadFile(c.orphanFile()) // it exists only while there are some
+	return strings.Fields(string(text))
+}
 
 // dvrStore returns the configuration of --dvr-store. An s3 URL is on the server of --record-store.
 func (c *Config) dvrStore() store.Config {

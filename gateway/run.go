@@ -116,6 +116,7 @@ func (g *Gateway) shutdown(ctx context.Context) (err error) {
 		{ran, noError(func() { g.outbox.HandOver(ctx) })},
 		{g.outbox != nil, g.outbox.Close},
 		{ran, noError(func() { g.stopWorkers(); g.workers.Wait() })},
+		{g.dvr != nil, noError(g.dvr.Close)},
 		// The registry last, because everything else may write to it.
 		{g.node != nil, g.node.Close},
 		{g.secrets != nil, g.secrets.close},

@@ -2,10 +2,13 @@ package gateway
 
 import (
 	"context"
+	"os"
+	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/control"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/recording/store"
 )
@@ -17,7 +20,17 @@ func openDVR(g *Gateway) (_ feature, err error) {
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, Publish: g.roomLog.Publish, Memory: g.memory, Log: g.log,
 		Package: func(ctx context.Context, room string) error { return g.hls.Package(ctx, room) },
 		Prepare: func(ctx context.Context) { _, _ = g.ffmpeg.Probe(ctx) }, // the packager reports a failure
-		Dir:     g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()),
+		Dir:     g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()), OrphanFile: g.cfg.orphanFile(),
+	}
+	// The directory must exist to be locked. If it cannot be created, the first chunk reports why.
+	_ = os.MkdirAll(cfg.Dir, 0o700)
+	if archive := g.record.Archive; diskspace.IsSameDisk(cfg.Dir, g.cfg.archive().Dir) {
+		cfg.Recordings = func() (int64, bool) {
+			if len(archive.Running("")) == 0 && archive.Pending() == 0 {
+				return 0, false
+			}
+			return archive.Space()
+		}
 	}
 	if g.cfg.DVRStore != "" {
 		bucket := g.cfg.dvrStore()
@@ -27,17 +40,26 @@ func openDVR(g *Gateway) (_ feature, err error) {
 			return feature{}, settingError("dvr-store", err)
 		}
 	}
-	s := dvr.New(cfg)
+	s, err := dvr.New(cfg)
+	if err != nil {
+		return feature{}, settingError("dvr-dir", err)
+	}
 	g.dvr = s
 	warnings := func(r cluster.Room) []string {
+		list := s.Warnings(r)
 		if r.DVR != nil && !r.DVR.Viewers && !g.access.Enabled() {
-			return []string{"dvr.viewers does not hide the past: without authentication, every caller that can use the control API sees all of it."}
+			list = append(list, "dvr.viewers does not hide the past: without authentication, every caller that can use the control API sees all of it.")
 		}
-		return nil
+		return list
 	}
 	return feature{
-		run: s.Run, close: s.Flush, apply: s.Apply, onRoomEvent: s.OnRoomEvent, collect: s.Collect, warnings: warnings,
-		routes: func(locate *api.Locator) []api.Route { return (&control.DVR{Locate: locate, Rooms: g.rooms}).Routes() },
+		run: s.Run, close: s.Flush, flush: s.FinishUploads, apply: s.Apply, onRoomEvent: s.OnRoomEvent, collect: s.Collect, warnings: warnings,
+		routes: func(locate *api.Locator) []api.Route {
+			return slices.Concat(
+				(&control.DVR{Locate: locate, Rooms: g.rooms}).Routes(),
+				(&control.Orphans{Locate: locate, Rooms: g.rooms, DVR: s}).Routes(),
+				control.NewStorage(g.node.Registry, s, g.record).Routes())
+		},
 	}, nil
 }
 

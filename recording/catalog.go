@@ -40,6 +40,7 @@ type Catalog struct {
 type catalogItem struct {
 	id, room, node string // node is "" until the manifest has been read
 	started, ended Time
+	bytes          int64
 	recovers       string        // see Manifest.Recovers
 	keep           time.Duration // the KeepTime of its node; 0: unlimited or unknown
 }
@@ -196,6 +197,7 @@ func (c *Catalog) read(ctx context.Context, item catalogItem) (record, error) {
 		r.State, item.node, item.keep = Stored, r.Nodes[len(r.Nodes)-1], time.Duration(r.Keep)*time.Millisecond
 	}
 	r.Store, item.started, item.ended, item.recovers = c.cfg.Store.URL(key), r.Started, r.Ended, r.Recovers
+	item.bytes = r.Bytes
 	c.put(item)
 	return r, nil
 }

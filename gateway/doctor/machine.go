@@ -32,6 +32,8 @@ type Node struct {
 	Proxied bool
 	// AccessWarnings are unsafe settings that the node starts with anyway.
 	AccessWarnings []Result
+	// Orphans are the rooms of which the node has last seen orphaned DVR video.
+	Orphans []string
 	// Dated is whether the node validates timestamps issued elsewhere, as in tokens.
 	Dated bool
 	// Buffer is the size that the media socket requests for each of its buffers, in
@@ -85,6 +87,7 @@ var checks = []check{
 	{"files", true, checkFileLimit},
 	{"memory", true, checkMemory},
 	{"disk", true, checkDiskSpace},
+	{"storage", false, checkOrphans},
 	{"fsync", false, checkFsync},
 	{"ffmpeg", false, checkFFmpeg},
 	{"hlsjs", false, checkHLSJS},

@@ -40,8 +40,8 @@ func (v *remoteCheck) roomWarnings(ctx context.Context) []Result {
 	var results []Result
 	cursor := ""
 	for range maxRoomPages {
-		page, err := v.listRooms(ctx, cursor)
-		if err != nil {
+		var page roomPage
+		if err := v.getPage(ctx, v.rooms, cursor, &page); err != nil {
 			return append(results, unjudged(listAll, "the list of rooms cannot be read: %s", shortError(err)))
 		}
 		for _, room := range page.Items {
@@ -60,27 +60,27 @@ func (v *remoteCheck) roomWarnings(ctx context.Context) []Result {
 	return append(results, unjudged(listAll, "only the first %d rooms were checked", maxRoomPages*roomsPerPage))
 }
 
-// listRooms returns an empty page if the server refuses the first request.
-func (v *remoteCheck) listRooms(ctx context.Context, cursor string) (page roomPage, err error) {
+// getPage decodes a page of a list. It leaves page empty if the server refuses the first request.
+func (v *remoteCheck) getPage(ctx context.Context, list, cursor string, page any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s?limit=%d&cursor=%s", v.rooms, roomsPerPage, url.QueryEscape(cursor)), nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s?limit=%d&cursor=%s", list, roomsPerPage, url.QueryEscape(cursor)), nil)
 	if err != nil {
-		return page, err
+		return err
 	}
 	if v.target.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+v.target.Token)
 	}
 	resp, err := v.client.Do(r)
 	if err != nil {
-		return page, err
+		return err
 	}
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode == http.StatusOK:
-		err = json.NewDecoder(io.LimitReader(resp.Body, maxRoomPageSize)).Decode(&page)
+		err = json.NewDecoder(io.LimitReader(resp.Body, maxRoomPageSize)).Decode(page)
 	case resp.StatusCode/100 != 4 || cursor != "":
 		err = fmt.Errorf("status %d", resp.StatusCode)
 	}
-	return page, err
+	return err
 }

@@ -37,6 +37,7 @@ type remoteCheck struct {
 	base       *url.URL
 	whip, whep string // endpoints
 	rooms      string // URL of the room list; empty if the target is an endpoint
+	storage    string // URL of the list of stored video; likewise
 	player     string // URL of a player page; likewise
 	me         string // URL of the caller's and the node's description; likewise
 	ownRoom    bool   // the room was generated
@@ -64,6 +65,7 @@ func Visit(ctx context.Context, t Target) (*Report, error) {
 		v.checkSession(ctx)
 		if v.rooms != "" {
 			v.report.add("rooms", time.Now(), v.roomWarnings(ctx)...)
+			v.report.add("storage", time.Now(), v.storageWarnings(ctx)...)
 			v.report.add("ffmpeg", time.Now(), v.nodeFFmpeg(ctx)...)
 			v.report.add("hlsjs", time.Now(), v.playerHLSJS(ctx)...)
 		}
@@ -104,6 +106,7 @@ func (v *remoteCheck) resolveEndpoints() error {
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
 	v.rooms, v.me, v.player = base+"/v1/rooms", base+"/v1/me", base+"/embed/"+url.PathEscape(room)
+	v.storage = base + "/v1/storage"
 	if !v.ownRoom {
 		v.whip += "/" + name // a separate publication, so that a live one is not replaced
 	}

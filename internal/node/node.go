@@ -252,3 +252,6 @@ func (n *Node) IsLocalSession(id string) bool { return strings.HasPrefix(id, n.I
 func (n *Node) Collect(out metrics.Sink) {
 	metrics.Bool(out, "sluice_ready", "1 while the node accepts new sessions.", n.Accepting())
 }
+
+// Leads reports whether this node is the leader, or is not in a cluster.
+func (n *Node) Leads() bool { return !n.Clustered() || n.Registry.Status().Leader == n.ID }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
@@ -12,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/whep"
 )
 
@@ -72,6 +72,8 @@ type Change struct {
 
 	// Holder is the access.Principal.HolderName of the caller, for whom a changed mix counts.
 	Holder string `json:"-"`
+	// Author is the caller, for a change of dvr.
+	Author Author `json:"-"`
 }
 
 // IsModeration reports whether the change sets nothing but the lock, the waiting room and
@@ -134,15 +136,19 @@ func (c Change) validate() error {
 // password again.
 type edit struct {
 	change       Change
-	hash         string    // of the new password
-	sameHash     string    // an existing hash of the same password
-	clearProgram string    // the program is cleared if it is this publication
-	eraseBefore  time.Time // the room's past is erased up to it
+	hash         string // of the new password
+	sameHash     string // an existing hash of the same password
+	clearProgram string // the program is cleared if it is this publication
+	video        dvrseries.Intent
+	minKeep      int // if not 0, dvr is turned on, and keeps at least so many seconds
 }
 
 // prepare validates the change and hashes its password.
 func (c Change) prepare(ctx context.Context) (e edit, err error) {
 	e.change = c
+	if c.DVR.Set {
+		e.video.Tenant = c.Author.Tenant
+	}
 	if err = c.validate(); err == nil && c.Password.Value != "" {
 		e.hash, err = auth.HashPassword(ctx, c.Password.Value)
 	}

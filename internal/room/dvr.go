@@ -3,18 +3,18 @@ package room
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 )
 
 // Values of dvr.keep, in seconds.
 const (
-	minKeep, maxKeep = 60, 31 * 24 * 3600
+	minKeep, maxKeep = 60, dvrseries.MaxKeep
 	defaultKeep      = 2 * 3600
 )
 
@@ -42,7 +42,7 @@ func (c dvrChange) validate() error {
 // applyDVR returns a changed copy of a room's dvr. Either may be nil.
 func (e edit) applyDVR(old *cluster.DVR) *cluster.DVR {
 	change := e.change.DVR
-	if change.Null || old == nil && !change.Set {
+	if change.Null || old == nil && !change.Set && e.minKeep == 0 {
 		return nil
 	}
 	d := cluster.DVR{Started: time.Now().UTC()}
@@ -51,13 +51,9 @@ func (e edit) applyDVR(old *cluster.DVR) *cluster.DVR {
 	}
 	change.Value.Keep.Apply(&d.Keep)
 	change.Value.Viewers.Apply(&d.Viewers)
-	d.Keep = cmp.Or(d.Keep, defaultKeep)
-	erased := e.eraseBefore
-	if old != nil && d.Keep > old.Keep { // what has expired must not return
-		erased = time.Now().Add(-time.Duration(old.Keep) * time.Second)
-	}
-	if erased.After(d.Erased) {
-		d.Erased = erased.UTC()
+	d.Keep = cmp.Or(max(d.Keep, e.minKeep), defaultKeep)
+	if e.video.EraseBefore.After(d.Erased) {
+		d.Erased = e.video.EraseBefore.UTC()
 	}
 	return &d
 }
@@ -68,10 +64,4 @@ func checkDVR(r cluster.Room) error {
 		return problem.InvalidField("dvr requires hls. Set hls to true, or set dvr to null, which erases what was stored.")
 	}
 	return nil
-}
-
-// ErasePast erases what a room has stored before a time. It does nothing in a room without dvr.
-func (s *Service) ErasePast(ctx context.Context, name string, before time.Time, pre Precondition) error {
-	_, err := s.write(ctx, name, edit{eraseBefore: before}, pre)
-	return err
 }

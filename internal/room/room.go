@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -41,12 +42,13 @@ type Service struct {
 	reconciler *reconciler
 	maxRooms   int
 	rate       *ratelimit.Rooms
+	log        *slog.Logger
 	creating   atomic.Int64 // running calls of Create, which count towards maxRooms
 }
 
 // New loads the registered rooms into the SFU and registers the RPC handlers.
 func New(cfg Config) *Service {
-	s := &Service{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, reconciler: newReconciler(cfg), maxRooms: cfg.MaxRooms, rate: cfg.Rate}
+	s := &Service{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, reconciler: newReconciler(cfg), maxRooms: cfg.MaxRooms, rate: cfg.Rate, log: cfg.Log}
 	s.reconciler.syncRegistered()
 	cfg.RPC.HandleQuery(pathRooms, s.serveActiveRooms)
 	return s
@@ -130,7 +132,11 @@ func (s *Service) Create(ctx context.Context, by Creator, request cluster.Reques
 	if err := cmp.Or(checkMix(r.Mix), checkDVR(r), checkEncryption(r)); err != nil {
 		return r, false, err
 	}
-	r, err = writeRoom(r, func(r cluster.Room) (cluster.Room, error) { return registry.CreateRoom(ctx, request, r) })
+	plan, err := dvrseries.Plan(registry, cluster.Room{Name: name}, r.DVR, e.video)
+	if err != nil {
+		return r, false, err
+	}
+	r, err = writeRoom(r, func(r cluster.Room) (cluster.Room, error) { return plan.Commit(ctx, request, &r) })
 	if err != nil {
 		return r, false, err
 	}
@@ -191,22 +197,19 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 		if err := cmp.Or(checkMix(changed.Mix), checkDVR(changed), checkEncryption(changed), s.checkEncryptionChange(current, changed)); err != nil {
 			return current, err
 		}
+		plan, err := dvrseries.Plan(s.node.Registry, current, changed.DVR, e.video)
 		switch {
+		case err != nil:
+			return current, err
 		case current.Revision == 0 && e.clearProgram != "": // an implicit room has no program to clear
 			return current, nil
-		case current.Revision == 0:
-			changed, err = writeRoom(changed, func(r cluster.Room) (cluster.Room, error) {
-				return s.node.Registry.CreateRoom(ctx, cluster.Request{}, r)
-			})
-		case reflect.DeepEqual(changed, current):
+		case current.Revision != 0 && reflect.DeepEqual(changed, current) && !plan.HasRecords():
 			return current, nil
-		default:
-			changed, err = writeRoom(changed, func(r cluster.Room) (cluster.Room, error) {
-				return s.node.Registry.UpdateRoom(ctx, cluster.Request{}, r, current.Revision)
-			})
 		}
+		changed, err = writeRoom(changed, func(r cluster.Room) (cluster.Room, error) { return plan.Commit(ctx, cluster.Request{}, &r) })
 		switch {
 		case err == nil:
+			s.logOrder(current, &changed, e)
 			return changed, s.reconciler.sync(name)
 		case !errors.Is(err, cluster.ErrConflict) && !errors.Is(err, cluster.ErrExists) && !errors.Is(err, cluster.ErrNotFound):
 			return current, err
@@ -217,7 +220,7 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 }
 
 // Delete ends a registered or implicit room, and its sessions.
-func (s *Service) Delete(ctx context.Context, name string, pre Precondition) error {
+func (s *Service) Delete(ctx context.Context, by Author, name string, pre Precondition) error {
 	for {
 		current, err := s.findToChange(name)
 		if err != nil {
@@ -232,13 +235,18 @@ func (s *Service) Delete(ctx context.Context, name string, pre Precondition) err
 			}
 			continue // the room was registered in the meantime
 		}
-		revision := uint64(0) // any
-		if pre.Exact() {
-			revision = current.Revision
-		}
-		if err := s.node.Registry.DeleteRoom(ctx, cluster.Request{}, name, revision); err != nil {
+		plan, err := dvrseries.Plan(s.node.Registry, current, nil, dvrseries.Intent{})
+		if err != nil {
 			return err
 		}
+		_, err = plan.Commit(ctx, cluster.Request{}, nil)
+		if errors.Is(err, cluster.ErrConflict) && !pre.Exact() && ctx.Err() == nil {
+			continue // the tombstones must name the video that the room has now
+		}
+		if err != nil {
+			return err
+		}
+		s.logOrder(current, nil, edit{change: Change{Author: by}})
 		return s.reconciler.sync(name)
 	}
 }

@@ -39,7 +39,7 @@ func (h *DVR) erase(w http.ResponseWriter, r *api.Request) error {
 	if settings, _ := h.Locate.Node.Registry.Room(r.Room()); settings.DVR == nil {
 		return problem.New("dvr-off")
 	}
-	err := h.Rooms.ErasePast(r.Context(), r.Room(), before, preconditions(r.Header))
+	err := h.Rooms.ErasePast(r.Context(), authorOf(r), r.Room(), before, preconditions(r.Header))
 	if err == nil {
 		w.Header().Set("Sluice-Erased-To", before.UTC().Format(time.RFC3339Nano))
 	}

@@ -108,7 +108,7 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if err := h.Access.Storage.CheckNewRoom(r.Caller, roomName, request); err != nil {
 		return err
 	}
-	body.Holder = r.Caller.HolderName(roomName)
+	body.Holder, body.Author = r.Caller.HolderName(roomName), authorOf(r)
 	created, replayed, err := h.Service.Create(r.Context(), creatorOf(r), request, roomName, body.Change)
 	h.Access.Storage.ChargeRoomRequest(roomName, request)
 	if err != nil {
@@ -123,6 +123,10 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 
 func creatorOf(r *api.Request) room.Creator {
 	return room.Creator{Subnet: r.Subnet(), Identity: r.Caller.Identity}
+}
+
+func authorOf(r *api.Request) room.Author {
+	return room.Author{Identity: r.Caller.Identity, Subnet: r.Subnet(), Tenant: r.Caller.TenantName()}
 }
 
 func (h *Rooms) get(w http.ResponseWriter, r *api.Request) error {
@@ -154,11 +158,16 @@ func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 	if err := h.Access.Storage.CheckMembers(r.Caller, r.Room(), body.Members.Value); err != nil {
 		return err
 	}
+	if body.DVR.Set && !body.DVR.Null {
+		if err := h.Access.Storage.CheckDVR(r.Caller, r.Room()); err != nil {
+			return err
+		}
+	}
 	locks := body.Locked.Value || body.WaitingRoom.Value || body.Password.Value != ""
 	if err := checkRegistering(r, h.Service, h.Access.Storage, locks); err != nil {
 		return err
 	}
-	body.Holder = r.Caller.HolderName(r.Room())
+	body.Holder, body.Author = r.Caller.HolderName(r.Room()), authorOf(r)
 	updated, err := h.Service.Update(r.Context(), r.Room(), body.Change, preconditions(r.Header))
 	if err != nil {
 		return err
@@ -179,7 +188,7 @@ func checkRegistering(r *api.Request, rooms *room.Service, storage *access.Stora
 }
 
 func (h *Rooms) delete(w http.ResponseWriter, r *api.Request) error {
-	return noContent(w, h.Service.Delete(r.Context(), r.Room(), preconditions(r.Header)))
+	return noContent(w, h.Service.Delete(r.Context(), authorOf(r), r.Room(), preconditions(r.Header)))
 }
 
 // noContent responds with 204 if err is nil, and returns err.

@@ -170,9 +170,13 @@ func (c *chunk) add(p piece) {
 	}
 }
 
-// cutoff returns the time before which a room's pieces are hidden.
-func cutoff(d *cluster.DVR, now time.Time) millis {
-	return max(millisOf(now.Add(-time.Duration(d.Keep)*time.Second)), erasedBefore(d))
+// cutoff returns the time before which the pieces of all of a room's series are hidden.
+func cutoff(d *cluster.DVR, sources []policy, now time.Time) millis {
+	erased := erasedBefore(d)
+	for _, p := range sources {
+		erased = min(erased, p.erased)
+	}
+	return max(millisOf(now.Add(-seconds(d.Keep))), erased)
 }
 
 // retained returns how long media is served, for a room that lists it for keep seconds. A player

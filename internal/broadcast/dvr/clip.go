@@ -54,6 +54,7 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 	if err := v.checkEnd(s, to); err != nil {
 		return nil, err
 	}
+	v = v.of(s.source)
 	entries, _, err := v.entries(ctx, s, from, to)
 	if err != nil {
 		return nil, err

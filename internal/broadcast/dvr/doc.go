@@ -8,8 +8,10 @@
 //	supervisor keeps rooms packaged, and reports their states
 //	writer     appends a room's pieces to its open chunk
 //	disk       holds this node's chunks
-//	retention  deletes those that have expired, or that exceed the size limit
-//	uploader   moves closed chunks to the store, and expires them there
+//	retention  sweeps the disk, and keeps it within the size limit
+//	uploader   moves closed chunks to the store, which storeExpiry sweeps
+//	policy     decides every deletion by the registry, and deleter carries it out (ADR 96)
+//	ownership  marks the store's prefix, so that installations spare each other's chunks
 //	lister     lists the chunks of all nodes and of the store
 //	fetcher    reads them
 //	View       shows a caller the spans, playlists and clips that it may see

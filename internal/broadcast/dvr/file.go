@@ -52,13 +52,12 @@ type File struct {
 	Audience Audience
 }
 
-// Open returns a media file that a playlist names. Its reads use ctx.
-func (v View) Open(ctx context.Context, streamName, file string) (File, error) {
-	st, streamOK := parseStream(streamName)
+// open is Open for the chunks of one source and stream.
+func (v View) open(ctx context.Context, source *policy, st stream, file string) (File, error) {
 	from, number, rendition, ok := parseFileName(file)
 	// A player gets a piece that has expired since it was listed, but none that was erased.
-	earliest := max(v.now.add(-retained(v.room.DVR.Keep)), erasedBefore(v.room.DVR))
-	if !ok || !streamOK || !v.sight.includes(st.audience) || from.add(chunkLength) < earliest || from > v.now.add(time.Minute) {
+	earliest := max(v.now.add(-retained(v.room.DVR.Keep)), source.erased)
+	if !ok || from.add(chunkLength) < earliest || from > v.now.add(time.Minute) {
 		return File{}, errGone
 	}
 	id, piece := chunkID{from, st}, number
@@ -72,6 +71,7 @@ func (v View) Open(ctx context.Context, streamName, file string) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
+	earliest = max(earliest, source.hiddenBefore(c.chunk, v.now))
 	var content extent
 	switch {
 	case rendition == "" && number < len(x.formats) && c.last >= earliest:

@@ -105,7 +105,10 @@ func startNode(tb testing.TB, options ...func(*Config)) *testNode {
 // start starts a new Service on the node's directory.
 func (n *testNode) start() {
 	n.cfg.RPC = noderpc.New(n.cfg.Node, discard)
-	s := New(n.cfg)
+	s, err := New(n.cfg)
+	if err != nil {
+		n.t.Fatal(err)
+	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(n.t.Context()))
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx) })
@@ -113,6 +116,7 @@ func (n *testNode) start() {
 		s.Flush()
 		cancel()
 		running.Wait()
+		s.Close()
 	}
 }
 

@@ -1,158 +1,180 @@
 package dvr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"maps"
-	"strings"
+	"slices"
 	"time"
 )
 
 const (
 	// retentionInterval is how often expired chunks are deleted, and the disk is measured.
-	retentionInterval       = 10 * time.Second
-	evictionWarningInterval = time.Hour
+	retentionInterval = 10 * time.Second
+	// recordingInterval is how often the space of a running recording is checked.
+	recordingInterval = time.Second
 )
 
-// retention deletes this node's expired chunks, and the oldest ones beyond the size limit. It keeps
-// one summary for each folder, and reads only the folders that change.
+// retention deletes this node's chunks that have expired or were erased, and the oldest ones beyond
+// the size limit.
 type retention struct {
-	disk      *disk
+	inventory *diskInventory
+	deleter   *deleter
 	space     *space
-	expiry    *expiry
+	orphans   *orphanWatch
+	uploader  *uploader // nil without a store
 	log       *slog.Logger
 	catchUp   func(context.Context) error
 	openBytes func() map[series]int64
 	closeOpen func(series)
-	onEvicted func(series, chunk) // it was deleted for lack of space
-	wake      chan struct{}       // a room's settings have changed
-
-	folders map[folder]folderSummary // belongs to run; omits those without a closed chunk
-	failed  bool                     // the last sweep had an error
-	warned  time.Time                // of an eviction
-}
-
-type folderSummary struct {
-	oldest chunk
-	bytes  int64
+	onEvicted func(policy, chunk)
+	wake      chan struct{} // a room's settings or tombstones have changed
 }
 
 // run sweeps until ctx is done.
 func (r *retention) run(ctx context.Context) {
-	ticker := time.NewTicker(retentionInterval)
-	defer ticker.Stop()
-	for {
-		err := r.sweep(ctx)
-		if err != nil && !r.failed && ctx.Err() == nil {
-			r.log.Warn("the stored past of rooms could not be read or deleted", "dir", r.disk.dir, "err", err)
+	sweeps, checks := time.NewTicker(retentionInterval), time.NewTicker(recordingInterval)
+	defer sweeps.Stop()
+	defer checks.Stop()
+	for failed, isDue := false, true; ; {
+		if isDue {
+			err := r.sweep(ctx)
+			if err != nil && !failed && ctx.Err() == nil {
+				r.log.Warn("the stored past of rooms could not be read or deleted", "dir", r.space.dir, "err", err)
+			}
+			failed = err != nil
 		}
-		r.failed = err != nil
+		isDue = true
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-sweeps.C:
 		case <-r.wake:
 		case <-r.space.exceeded:
+		case <-checks.C:
+			isDue = r.space.isNeededByRecording()
 		}
 	}
 }
 
-func (r *retention) sweep(ctx context.Context) (err error) {
-	if r.folders == nil || r.failed {
-		r.folders = map[folder]folderSummary{}
-		var all []folder
-		all, err = r.disk.folders()
-		for _, f := range all {
-			r.disk.noteChange(f)
-		}
-	}
-	open := r.openBytes() // before the folders are read, so that no chunk is missed as it is closed
-	for name := range r.disk.changed.Take() {
-		seriesName, day, _ := strings.Cut(name, "/")
-		f, _ := parseFolder(seriesName, day)
-		err = errors.Join(err, r.prune(ctx, f, func(chunk) bool { return false }))
-	}
-	// A node that is cut off may not know that a room keeps more now.
-	if len(r.expired()) > 0 && r.catchUp(ctx) == nil {
-		for f, isExpired := range r.expired() {
-			err = errors.Join(err, r.prune(ctx, f, isExpired))
-		}
-	}
-	return errors.Join(err, r.enforceLimit(ctx, open))
+func (r *retention) sweep(ctx context.Context) error {
+	return errors.Join(r.expire(ctx), r.enforceLimit(ctx))
 }
 
-// expired returns the folders whose oldest chunk has expired, with the rules of their series.
-func (r *retention) expired() map[folder]func(chunk) bool {
-	rules, expired := map[series]func(chunk) bool{}, map[folder]func(chunk) bool{}
-	for f, summary := range r.folders {
-		if rules[f.series] == nil {
-			rules[f.series] = r.expiry.rule(f.series)
-		}
-		if rules[f.series](summary.oldest) {
-			expired[f] = rules[f.series]
-		}
+// expire deletes what has expired or was erased, and reports the orphans.
+func (r *retention) expire(ctx context.Context) error {
+	inv, err := r.inventory.read(ctx)
+	policies, given := inv.policies(r.deleter.policy), r.deleter.byAge()
+	r.orphans.update(onDisk, inv.usage(policies, given.now))
+	due := slices.DeleteFunc(slices.Collect(maps.Keys(inv)), func(f folder) bool { return !inv.isDue(f, policies[f.series], given) })
+	if len(due) > 0 && r.catchUp(ctx) != nil {
+		given.now = 0 // a node that is cut off may not know that a room keeps more now
 	}
-	return expired
-}
-
-// prune deletes a folder's oldest chunks for as long as they match, and summarizes the rest.
-func (r *retention) prune(ctx context.Context, f folder, matches func(chunk) bool) error {
-	list, err := r.disk.list(ctx, f)
-	for err == nil && len(list) > 0 && matches(list[0]) {
-		err = r.disk.remove(f.series, list[0])
-		if err == nil {
-			list = list[1:]
-		}
-	}
-	delete(r.folders, f)
-	if len(list) > 0 {
-		summary := folderSummary{oldest: list[0]}
+	for _, f := range due {
+		list, listErr := r.deleter.disk.list(ctx, f)
+		err = errors.Join(err, listErr)
+		p := r.deleter.policy(f.series)
 		for _, c := range list {
-			summary.bytes += c.bytes
+			if p.verdict(c, given) != "" {
+				err = errors.Join(err, r.remove(p, c, given))
+			}
 		}
-		r.folders[f] = summary
 	}
 	return err
 }
 
-// enforceLimit deletes the oldest chunk of the series that holds the most, until all fit.
-func (r *retention) enforceLimit(ctx context.Context, open map[series]int64) error {
-	for {
-		held := maps.Clone(open)
-		for f, summary := range r.folders {
-			held[f.series] += summary.bytes
+// remove deletes a chunk if there is a reason. One that was uploaded counts as superseded here, and
+// by its other reason in the store.
+func (r *retention) remove(p policy, c chunk, given circumstances) error {
+	if r.uploader != nil {
+		_, given.isCopied = r.uploader.uploadedAt(p.series, c)
+	}
+	why, err := r.deleter.fromDisk(p, c, given)
+	if why == evicted {
+		r.onEvicted(p, c)
+	}
+	return err
+}
+
+// enforceLimit evicts one chunk after another until all fit.
+func (r *retention) enforceLimit(ctx context.Context) error {
+	policies := map[series]policy{}
+	for ctx.Err() == nil {
+		held := r.openBytes() // before the folders are read, so that no chunk is missed as it is closed
+		inv, err := r.inventory.read(ctx)
+		for f, batches := range inv {
+			for _, b := range batches {
+				held[f.series] += b.bytes
+			}
 		}
-		var largest series
 		var used int64
-		for s, bytes := range held {
+		for _, bytes := range held {
 			used += bytes
-			if bytes > held[largest] {
-				largest = s
-			}
 		}
-		limit := r.space.measure(used)
-		if used <= limit {
-			return nil
-		}
-		var victim folder
-		for f := range r.folders {
-			if f.series == largest && (victim.day == "" || f.day < victim.day) {
-				victim = f
-			}
-		}
-		if victim.day == "" {
-			r.closeOpen(largest) // that starts another sweep
-			return nil
-		}
-		if limit != r.space.size && time.Since(r.warned) >= evictionWarningInterval {
-			r.warned = time.Now()
-			r.log.Warn("deleting the oldest past of rooms before it expires, for lack of disk space", "room", largest.room, "limit", limit)
-		}
-		oldest := r.folders[victim].oldest
-		if err := r.prune(ctx, victim, func(c chunk) bool { return c == oldest }); err != nil {
+		if used <= r.space.measure(used) {
 			return err
 		}
-		r.onEvicted(largest, oldest)
+		for s := range held {
+			if _, ok := policies[s]; !ok {
+				policies[s] = r.deleter.policy(s)
+			}
+		}
+		victims := selectVictims(held, policies)
+		s, c, found := r.nextSurplus(inv, victims)
+		if !found {
+			for _, s := range victims {
+				r.closeOpen(s) // that starts another sweep
+			}
+			return err
+		}
+		if err := r.remove(policies[s], c, circumstances{isSurplus: true}); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// nextSurplus returns a chunk that the store has too, or else the oldest closed one of some series.
+func (r *retention) nextSurplus(inv inventory, victims []series) (s series, c chunk, found bool) {
+	for f, batches := range inv {
+		for _, b := range batches {
+			if r.uploader != nil {
+				if _, isCopied := r.uploader.uploadedAt(f.series, b.oldest); isCopied {
+					return f.series, b.oldest, true
+				}
+			}
+			if slices.Contains(victims, f.series) && (!found || b.oldest.last < c.last) {
+				s, c, found = f.series, b.oldest, true
+			}
+		}
+	}
+	return s, c, found
+}
+
+// selectVictims returns the series of the largest room of the tenant that holds the most. A room
+// without a tenant counts as one, and so do the orphans of a name.
+func selectVictims(held map[series]int64, policies map[series]policy) []series {
+	type holder struct {
+		tenant, room string
+		inRoom       bool
+	}
+	roomOf := func(s series) holder { return holder{room: s.room, inRoom: policies[s].inRoom} }
+	tenantOf := func(s series) holder {
+		if tenant := policies[s].tenant; tenant != "" {
+			return holder{tenant: tenant}
+		}
+		return roomOf(s)
+	}
+	tenants, rooms := map[holder]int64{}, map[holder]int64{}
+	for s, bytes := range held {
+		tenants[tenantOf(s)] += bytes
+		rooms[roomOf(s)] += bytes
+	}
+	all := slices.Collect(maps.Keys(held))
+	largest := slices.MaxFunc(all, func(a, b series) int {
+		return cmp.Or(cmp.Compare(tenants[tenantOf(a)], tenants[tenantOf(b)]), cmp.Compare(rooms[roomOf(a)], rooms[roomOf(b)]))
+	})
+	return slices.DeleteFunc(all, func(s series) bool { return roomOf(s) != roomOf(largest) })
 }

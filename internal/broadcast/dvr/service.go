@@ -5,11 +5,15 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/clockguard"
+	"github.com/sluicemedia/sluice/internal/base/dirlock"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/workset"
@@ -18,6 +22,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/recording/store"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -46,10 +52,14 @@ type Config struct {
 	Prepare func(context.Context)
 	Publish func(room string, t events.Type, data any)
 
-	Dir     string       // it is created with the first chunk
+	Dir     string       // it is locked if it exists
 	Size    int64        // the most bytes in Dir; 0 for half of the space above MinFree
 	MinFree int64        // the bytes that stay free on its disk
 	Store   *store.Store // nil to keep the chunks in Dir; Run closes it
+	// Recordings, unless nil, is the space of the recordings on the disk of Dir.
+	Recordings diskspace.Shared
+	// OrphanFile, unless "", exists while the node knows of orphans, and has the name of a room on each line.
+	OrphanFile string
 
 	Memory *memory.Ledger
 	Log    *slog.Logger
@@ -60,14 +70,19 @@ type Config struct {
 type Service struct {
 	node       *node.Node
 	store      *store.Store
-	expiry     *expiry
+	lock       *dirlock.Lock
+	keeper     *dvrseries.Keeper
+	deleter    *deleter
+	evictions  *evictions
 	writers    *writers
 	retention  *retention
 	supervisor *supervisor
 	inUse      chan struct{} // is signalled if a room has dvr, or had it in the last run
-	// uploader and storeExpiry are nil without a store.
+	// These are nil without a store.
 	uploader    *uploader
 	storeExpiry *storeExpiry
+	surveyor    *surveyor
+	ownership   *ownership
 
 	lister    *lister
 	fetcher   *fetcher
@@ -78,24 +93,33 @@ type Service struct {
 	turn semaphore
 }
 
-// New closes the chunks that the last run left open, and registers the RPC handlers.
-func New(cfg Config) *Service {
+// New closes the chunks that the last run left open, and registers the RPC handlers. It fails if
+// another node uses the directory.
+func New(cfg Config) (*Service, error) {
+	lock, clock := new(dirlock.Lock), clockguard.New(cfg.Log)
+	if err := lock.Acquire(cfg.Dir, cfg.Log); err != nil {
+		return nil, err
+	}
 	registry, disk, changed := cfg.Node.Registry, newDisk(cfg.Dir, cfg.Log), workset.New()
 	disk.recoverOpen()
 	// All viewers share the caches, so they count as a caller of their own, which only shrinks.
 	caches := cfg.Memory.Open(memory.Owner{Holder: fairshare.Holder{Credential: "\x00dvr"}}, memory.HLS)
 	s := &Service{
-		node: cfg.Node, store: cfg.Store, inUse: make(chan struct{}, 1), expiry: &expiry{settings: registry.Room, deleted: map[series]time.Time{}}, caches: caches,
+		node: cfg.Node, store: cfg.Store, inUse: make(chan struct{}, 1), lock: lock, caches: caches,
+		keeper: dvrseries.NewKeeper(cfg.Node, clock, cfg.Log), deleter: newDeleter(registry, clock, disk, cfg.Store),
+		evictions: &evictions{registry: registry, log: cfg.Log, unstored: workset.New(), reported: map[string]time.Time{}},
 		playlists: newCache[viewKey, *hls.Response](playlistCache, caches.Part(memory.HLS)),
 		timelines: newCache[viewKey, timeline](timelineCache, caches.Part(memory.HLS)), turn: make(semaphore, 1),
 	}
 	s.writers = &writers{
-		disk: disk, space: newSpace(cfg.Dir, cfg.Size, cfg.MinFree), lost: newLosses(), ledger: cfg.Memory, log: cfg.Log,
+		disk: disk, space: newSpace(cfg.Dir, cfg.Size, cfg.MinFree, cfg.Recordings), lost: newLosses(), ledger: cfg.Memory, log: cfg.Log,
 		settings: registry.Room, owns: cfg.Node.Owns, catchUp: s.catchUp, onState: changed.Add, onClose: func() {},
 		active: map[series]*writer{}, moved: map[series]movedStream{},
 	}
 	s.retention = &retention{
-		disk: disk, space: s.writers.space, expiry: s.expiry, log: cfg.Log, catchUp: cfg.Node.CatchUp,
+		inventory: &diskInventory{disk: disk, clock: clock, turn: make(semaphore, 1)},
+		orphans:   &orphanWatch{log: cfg.Log, file: cfg.OrphanFile, bytes: map[location]map[string]int64{}},
+		space:     s.writers.space, deleter: s.deleter, log: cfg.Log, catchUp: cfg.Node.CatchUp,
 		openBytes: s.writers.openBytes, closeOpen: s.writers.closeOpen, onEvicted: s.noteEviction, wake: make(chan struct{}, 1),
 	}
 	if cfg.Store != nil {
@@ -111,17 +135,18 @@ func New(cfg Config) *Service {
 		indexes: newCache[indexKey, *index](indexCache, caches.Part(memory.HLS)), blocks: newCache[blockKey, []byte](blockCache, caches.Part(memory.HLS)),
 		nodeLoads: newIndexLoader(caches.Part(memory.HLS)), storeLoads: newIndexLoader(caches.Part(memory.HLS)),
 	}
-	if _, err := os.Stat(cfg.Dir); err == nil {
+	if _, err := os.Stat(filepath.Join(cfg.Dir, openDir)); err == nil {
 		signal(s.inUse)
 	}
 	cfg.RPC.HandleQuery(pathList, s.lister.serveList)
 	cfg.RPC.HandleGet(pathIndex, s.fetcher.serveIndex)
 	cfg.RPC.HandleGet(pathMedia, s.fetcher.serveMedia)
-	return s
+	cfg.RPC.HandleQuery(pathUsage, s.serveUsage)
+	return s, nil
 }
 
 func (s *Service) useStore(disk *disk, changed *workset.Set, log *slog.Logger) {
-	s.uploader = &uploader{disk: disk, store: s.store, expiry: s.expiry, log: log, wake: make(chan struct{}, 1), done: map[localChunk]time.Time{}}
+	s.uploader = &uploader{disk: disk, store: s.store, deleter: s.deleter, log: log, wake: make(chan struct{}, 1), done: map[localChunk]time.Time{}}
 	s.uploader.onTrouble = func() {
 		for written := range s.writers.openBytes() {
 			changed.Add(written.room)
@@ -129,7 +154,13 @@ func (s *Service) useStore(disk *disk, changed *workset.Set, log *slog.Logger) {
 	}
 	s.uploader.request() // for what the last run has left
 	s.writers.onClose = s.uploader.request
-	s.storeExpiry = &storeExpiry{node: s.node, store: s.store, expiry: s.expiry, log: log, wake: make(chan struct{}, 1)}
+	s.surveyor = &surveyor{store: s.store, clock: s.deleter.clock, requests: make(chan surveyRequest)}
+	s.ownership = &ownership{registry: s.node.Registry, surveyor: s.surveyor, store: s.store, dir: disk.dir}
+	s.storeExpiry = &storeExpiry{
+		node: s.node, store: s.store, surveyor: s.surveyor, ownership: s.ownership, deleter: s.deleter,
+		orphans: s.retention.orphans, log: log, wake: make(chan struct{}, 1),
+	}
+	s.retention.uploader, s.uploader.onUpload = s.uploader, s.storeExpiry.noteUpload
 }
 
 // catchUp reports whether it has brought the registry up to date.
@@ -137,12 +168,10 @@ func (s *Service) catchUp() bool {
 	return s.node.CatchUp(context.Background()) == nil //nolint:forbidigo // it has a timeout, and a writer has no context
 }
 
-// noteEviction counts a chunk as lost if it was waiting for the store.
-func (s *Service) noteEviction(of series, c chunk) {
-	if s.uploader == nil {
-		return
-	}
-	if _, uploaded := s.uploader.uploadedAt(of, c); !uploaded {
+// noteEviction reports an evicted chunk, which also counts as lost if it was waiting for the store.
+func (s *Service) noteEviction(p policy, c chunk) {
+	s.evictions.note(p, c, s.writers.space.limit.Load())
+	if s.store != nil {
 		s.writers.lost.add(CauseStore, c.to.sub(c.from))
 	}
 }
@@ -185,7 +214,10 @@ func (s *Service) Run(ctx context.Context) {
 		case <-caughtUp:
 			caughtUp = nil
 			usingDisk.Go(func() { s.retention.run(ctx) })
+			running.Go(func() { s.keeper.Run(ctx) })
+			running.Go(func() { s.evictions.run(ctx) })
 			if s.store != nil {
+				running.Go(func() { s.surveyor.run(ctx) })
 				usingDisk.Go(func() { s.uploader.run(ctx) })
 				running.Go(func() { s.storeExpiry.run(ctx) })
 			}
@@ -202,6 +234,36 @@ func (s *Service) Run(ctx context.Context) {
 
 // Flush waits for the pieces of the packagers, which must have been closed.
 func (s *Service) Flush() { s.writers.wait() }
+
+// FinishUploads gives the chunks that Flush has closed a few seconds to reach the store.
+func (s *Service) FinishUploads(ctx context.Context) {
+	if s.uploader != nil && s.writers.space.used.Load() > 0 {
+		s.uploader.finish(ctx)
+	}
+}
+
+// Close unlocks the directory. Run must have returned.
+func (s *Service) Close() { s.lock.Release() }
+
+// Warnings describes the video that a room has lost for lack of space, and its orphans. It does not block.
+func (s *Service) Warnings(r cluster.Room) []string {
+	return append(s.evictions.warnings(r), s.retention.orphans.warnings(r.Name)...)
+}
+
+// AdoptStore makes the orphans in the store this installation's, so that they expire and can be
+// erased. The error is a problem.
+func (s *Service) AdoptStore(ctx context.Context, by string) error {
+	if s.store == nil {
+		return problem.Newf("not-found", "This node has no --dvr-store.")
+	}
+	if err := s.ownership.takeOver(ctx); err != nil {
+		s.storeExpiry.log.Warn("the prefix of --dvr-store was not adopted", "err", err)
+		return errStore
+	}
+	s.storeExpiry.log.Info("the prefix of --dvr-store was adopted", "by", by)
+	s.sweepSoon()
+	return nil
+}
 
 // Pending returns how much work a drain has to wait for: writing, and uploading.
 func (s *Service) Pending() int {
@@ -222,11 +284,20 @@ func (s *Service) Apply(c cluster.Change) {
 			signal(s.inUse)
 		}
 		if c.Before != nil && c.Before.DVR != nil {
-			s.applyErasure(*c.Before, c.Room)
+			s.keeper.Apply(c)
+			s.supervisor.changed.Add(c.Before.Name)
+			if c.Room != nil && c.Room.DVR != nil && !c.Room.DVR.Erased.Equal(c.Before.DVR.Erased) {
+				s.sweepSoon()
+			}
+		}
+	case cluster.EntryPut:
+		if c.Entry.Table == dvrseries.Table {
+			s.sweepSoon()
 		}
 	case cluster.OwnerChanged:
 		s.supervisor.changed.Add(c.Owner.Room)
 	case cluster.Reloaded:
+		s.sweepSoon()
 		for _, info := range s.supervisor.cfg.Rooms.List() {
 			s.supervisor.changed.Add(info.Name)
 		}
@@ -234,15 +305,8 @@ func (s *Service) Apply(c cluster.Change) {
 	}
 }
 
-// applyErasure deletes promptly what a change of a room with dvr has hidden. after is nil for a
-// deleted room.
-func (s *Service) applyErasure(before cluster.Room, after *cluster.Room) {
-	s.supervisor.changed.Add(before.Name)
-	if after == nil {
-		s.expiry.noteDeleted(seriesOf(before))
-	} else if d := after.DVR; d != nil && d.Keep >= before.DVR.Keep && d.Erased.Equal(before.DVR.Erased) {
-		return
-	}
+// sweepSoon deletes promptly what an order has hidden.
+func (s *Service) sweepSoon() {
 	signal(s.retention.wake)
 	if s.storeExpiry != nil {
 		signal(s.storeExpiry.wake)
@@ -266,6 +330,9 @@ func (s *Service) Collect(out metrics.Sink) {
 	metrics.CounterBy(out, "sluice_dvr_lost_seconds_total",
 		"Media of rooms with dvr that was not stored, by cause: the disk was full, slow or failing; it was deleted while it waited for the store; the node was overloaded; HLS could not carry it.",
 		"cause", seconds)
+	metrics.CounterBy(out, "sluice_dvr_deleted_seconds_total",
+		"DVR video that this node has deleted from its disk or the store, by reason: it expired; someone ordered it; it was evicted for lack of space; its copy in the store superseded it.",
+		"reason", s.deleter.counts())
 }
 
 // signal wakes the receiver of a channel with capacity 1.

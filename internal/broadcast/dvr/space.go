@@ -11,21 +11,27 @@ const (
 	minChunkBytes, maxChunkBytes = 1 << 20, 1 << 30
 	// unknownDiskLimit is the default limit on a system whose free space is unknown, in bytes.
 	unknownDiskLimit = 10 << 30
+	// maxHeadroom is the most that is evicted ahead of a recording's need, in bytes.
+	maxHeadroom = 1 << 30
+	// floorShare is the divisor of the available space that recordings cannot take.
+	floorShare = 10
 )
 
 // space limits the bytes of this node's chunks. It is safe for concurrent use.
 type space struct {
-	dir     string
-	size    int64 // the configured limit; 0 for the default
-	minFree int64
+	dir        string
+	size       int64 // the configured limit; 0 for the default
+	minFree    int64
+	recordings diskspace.Shared // nil if they have another disk
+	floor      int64            // belongs to retention; 0 while there is no recording
 
 	used     atomic.Int64  // as retention last counted, plus what was written since
 	limit    atomic.Int64  // as of the last call of measure
 	exceeded chan struct{} // wakes retention
 }
 
-func newSpace(dir string, size, minFree int64) *space {
-	s := &space{dir: dir, size: size, minFree: minFree, exceeded: make(chan struct{}, 1)}
+func newSpace(dir string, size, minFree int64, recordings diskspace.Shared) *space {
+	s := &space{dir: dir, size: size, minFree: minFree, recordings: recordings, exceeded: make(chan struct{}, 1)}
 	s.limit.Store(math.MaxInt64) // until the chunks have been counted
 	return s
 }
@@ -47,9 +53,41 @@ func (s *space) measure(used int64) (limit int64) {
 	default:
 		limit = min(s.size, available-available/8) // writers continue until retention has caught up
 	}
+	if known && available > 0 {
+		limit = s.yield(limit, used, available)
+	}
 	s.used.Store(used)
 	s.limit.Store(limit)
 	return limit
+}
+
+// yield returns a limit that leaves running recordings the space to grow and to be finished. It does not
+// fall below a floor, so that a forgotten recording cannot displace all video.
+func (s *space) yield(limit, used, available int64) int64 {
+	left, shared := s.leftForRecordings()
+	if !shared {
+		s.floor = 0
+		return limit
+	}
+	s.floor = max(s.floor, min(limit, available/floorShare))
+	headroom := min(available/8, maxHeadroom)
+	return max(min(limit, used+left-headroom), min(s.floor, available-available/8))
+}
+
+// isNeededByRecording reports whether a recording may run out of space before the next regular sweep.
+func (s *space) isNeededByRecording() bool {
+	if s.used.Load() <= s.floor {
+		return false
+	}
+	left, shared := s.leftForRecordings()
+	return shared && left < maxHeadroom
+}
+
+func (s *space) leftForRecordings() (left int64, shared bool) {
+	if s.recordings == nil {
+		return 0, false
+	}
+	return s.recordings()
 }
 
 // maxChunk returns the size at which a chunk is closed. Only closed chunks can be deleted.

@@ -1,14 +1,17 @@
 package dvr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"strings"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
@@ -18,26 +21,37 @@ const (
 	minStoreInterval = time.Minute
 	// staleUpload is the age at which the parts of an interrupted upload are deleted.
 	staleUpload = 3 * day
+	// maxDeleteFailures is how many deletions may fail in a row before a folder is left to the next sweep.
+	maxDeleteFailures = 3
 	// longestKeep is the most that a room keeps, in seconds.
-	longestKeep = 31 * 24 * 3600
+	longestKeep = dvrseries.MaxKeep
 )
 
-// storeExpiry deletes the expired chunks in the store while this node is the leader.
+// storeExpiry deletes the expired and erased chunks in the store while this node is the leader.
 type storeExpiry struct {
-	node   *node.Node
-	store  *store.Store
-	expiry *expiry
-	log    *slog.Logger
-	wake   chan struct{} // a room's settings have changed, or a sweep has failed
+	node      *node.Node
+	store     *store.Store
+	surveyor  *surveyor
+	ownership *ownership
+	deleter   *deleter
+	orphans   *orphanWatch
+	log       *slog.Logger
+	wake      chan struct{} // a room's settings have changed, or a sweep has failed
+
+	wasForeign bool        // belongs to run
+	isMarked   atomic.Bool // the last sweep has left a marker
 }
 
 func (e *storeExpiry) run(ctx context.Context) {
 	for {
-		if !e.node.Clustered() || e.node.Registry.Status().Leader == e.node.ID {
+		if e.node.Leads() {
 			if err := e.sweep(ctx); err != nil && ctx.Err() == nil {
 				e.log.Warn("the expired past of rooms was not deleted from the store", "err", err)
 				signal(e.wake)
 			}
+		} else {
+			e.orphans.update(inStore, nil)
+			signal(e.wake) // a new leader sweeps at once, because the last may have left an order undone
 		}
 		if retry.Sleep(ctx, minStoreInterval) != nil {
 			return
@@ -51,38 +65,90 @@ func (e *storeExpiry) run(ctx context.Context) {
 	}
 }
 
-// sweep deletes the media of a chunk before its index, so that a failure leaves nothing unlisted.
+// noteUpload gets the prefix marked soon after its first chunk.
+func (e *storeExpiry) noteUpload() {
+	if !e.isMarked.Load() {
+		signal(e.wake)
+	}
+}
+
+// sweep surveys the store, and then lists again the folders that have something to delete.
 func (e *storeExpiry) sweep(ctx context.Context) error {
-	var current series
-	var isExpired func(chunk) bool
-	err := e.store.Walk(ctx, "", "", func(o store.Listed) error {
-		f, ok := parseFolder(o.Room, o.ID)
+	found, err := e.surveyor.fresh(ctx)
+	if err == nil {
+		err = e.node.CatchUp(ctx) // a series may be newer than this node's registry
+	}
+	if err != nil {
+		return err
+	}
+	policies, isOwner, byAge := found.chunks.policies(e.deleter.policy), e.ownership.isSoleOwner(found), e.deleter.byAge()
+	e.report(found, policies)
+	given := func(p policy) circumstances {
+		if p.isKnown() || isOwner {
+			return byAge
+		}
+		return circumstances{}
+	}
+	remaining := map[series]policy{}
+	for f, batches := range found.chunks {
+		p := policies[f.series]
+		if found.chunks.isDue(f, p, given(p)) {
+			err = cmp.Or(e.prune(ctx, f, given(p)), err)
+		}
+		if slices.ContainsFunc(batches, func(b batch) bool { return p.verdict(b.newest, given(p)) == "" }) {
+			remaining[f.series] = p
+		}
+	}
+	for stray := range found.strays {
+		p, c := e.deleter.policy(stray.series), chunk{chunkID: stray.chunkID, last: stray.from.add(chunkLength), keep: longestKeep}
+		err = cmp.Or(e.deleter.fromStore(ctx, p, c, given(p)), err)
+	}
+	if err != nil {
+		remaining = policies
+	}
+	err = errors.Join(err, e.ownership.update(ctx, found, remaining))
+	e.isMarked.Store(anyPolicy(remaining, policy.isKnown))
+	if !e.wasForeign {
+		_, sweepErr := e.store.Sweep(ctx, staleUpload)
+		err = errors.Join(err, sweepErr)
+	}
+	return err
+}
+
+func (e *storeExpiry) report(found *survey, policies map[series]policy) {
+	isForeign := e.ownership.isForeign(found, policies)
+	if isForeign && !e.wasForeign {
+		e.log.Warn("--dvr-store has video that another installation may have written, and this one does not delete it; " +
+			"give each installation its own prefix, or run `sluice storage adopt` if the other is gone")
+	}
+	e.wasForeign = isForeign
+	e.orphans.update(inStore, found.chunks.usage(policies, e.deleter.byAge().now))
+}
+
+// prune deletes the chunks of a folder for which there is a reason. It continues after single failures.
+func (e *storeExpiry) prune(ctx context.Context, f folder, given circumstances) error {
+	if err := e.node.CatchUp(ctx); err != nil { // a sweep can take long
+		return err
+	}
+	defer e.surveyor.latest.Store(nil)
+	p := e.deleter.policy(f.series)
+	var failure error
+	var consecutive int
+	err := e.store.Walk(ctx, f.seriesName(), f.day, func(o store.Listed) error {
+		c, ok := parseChunk(o.Name)
 		if !ok {
 			return nil
 		}
-		if f.series != current {
-			if err := e.node.CatchUp(ctx); err != nil { // the series may be newer than this node's registry
-				return err
-			}
-			current, isExpired = f.series, e.expiry.rule(f.series)
+		if err := e.deleter.fromStore(ctx, p, c, given); err != nil {
+			failure = err
+			consecutive++
+		} else {
+			consecutive = 0
 		}
-		c, isIndex := parseChunk(o.Name)
-		if !isIndex { // media whose index may never have been uploaded
-			name, isMedia := strings.CutSuffix(o.Name, mediaSuffix)
-			id, ok := parseChunkID(name)
-			if !ok || !isMedia {
-				return nil
-			}
-			c = chunk{chunkID: id, last: id.from.add(chunkLength), keep: longestKeep}
+		if consecutive == maxDeleteFailures {
+			return failure
 		}
-		if !isExpired(c) {
-			return nil
-		}
-		if err := e.store.Delete(ctx, storeKey(f, c.mediaName())); err != nil || !isIndex {
-			return err
-		}
-		return e.store.Delete(ctx, storeKey(f, o.Name))
+		return nil
 	})
-	_, sweepErr := e.store.Sweep(ctx, staleUpload)
-	return errors.Join(err, sweepErr)
+	return cmp.Or(err, failure)
 }

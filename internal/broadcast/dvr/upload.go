@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
@@ -18,6 +19,9 @@ const (
 	// localCopyTime is how long an uploaded chunk stays on the disk. By then the listings of the
 	// store that the nodes have cached include it.
 	localCopyTime = 2 * listingLifetime
+	// A stopping node waits up to stopUploadTime for its uploads. Docker kills it after ten seconds.
+	stopUploadTime = 6 * time.Second
+	stopUploadPoll = 20 * time.Millisecond
 )
 
 // storeKey returns the key of a chunk's file in the store.
@@ -27,9 +31,10 @@ func storeKey(f folder, file string) string { return store.Key(f.seriesName(), f
 type uploader struct {
 	disk      *disk
 	store     *store.Store
-	expiry    *expiry
+	deleter   *deleter
 	log       *slog.Logger
 	onTrouble func() // the result of isTroubled has changed
+	onUpload  func() // a chunk is in the store
 
 	wake             chan struct{}
 	closed, uploaded atomic.Uint64 // calls of request, and how many of them are done
@@ -61,6 +66,18 @@ func (u *uploader) uploadedAt(s series, c chunk) (at time.Time, ok bool) {
 	defer u.mu.Unlock()
 	at, ok = u.done[localChunk{s, c.chunkID}]
 	return at, ok
+}
+
+// finish waits for the pending uploads of a stopping node, and warns if some remain.
+func (u *uploader) finish(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stopUploadTime)
+	defer cancel()
+	for u.isPending() {
+		if retry.Sleep(ctx, stopUploadPoll) != nil {
+			u.log.Warn("stopping with DVR video that is not in the store yet; keep this directory, and the next start uploads it", "dir", u.disk.dir)
+			return
+		}
+	}
 }
 
 // run uploads until ctx is done.
@@ -105,7 +122,8 @@ func (u *uploader) uploadAll(ctx context.Context) error {
 		for _, c := range list {
 			if at, ok := u.uploadedAt(f.series, c); ok {
 				if start.Sub(at) >= localCopyTime {
-					err = errors.Join(err, u.disk.remove(f.series, c))
+					_, removeErr := u.deleter.fromDisk(policy{series: f.series}, c, circumstances{isCopied: true})
+					err = errors.Join(err, removeErr)
 				}
 			} else if slots.acquire(ctx) == nil {
 				uploads.Go(func() {
@@ -133,11 +151,15 @@ func (u *uploader) uploadAll(ctx context.Context) error {
 
 // upload stores a chunk's index after its media, so that only complete chunks are listed. It
 // retries until that succeeds or the chunk is deleted.
-func (u *uploader) upload(ctx context.Context, f folder, c chunk) error {
+func (u *uploader) upload(ctx context.Context, f folder, c chunk) (err error) {
+	if u.deleter.policy(f.series).verdict(c, circumstances{}) != "" {
+		return nil
+	}
+	// The leader's sweep may miss a chunk that is erased during its upload.
+	defer func() {
+		err = errors.Join(err, u.deleter.fromStore(ctx, u.deleter.policy(f.series), c, circumstances{}))
+	}()
 	for _, file := range []string{c.mediaName(), c.name()} {
-		if u.expiry.rule(f.series)(c) {
-			return nil
-		}
 		upload := store.Upload{Key: storeKey(f, file), File: u.disk.path(f, file), Trouble: func(err error, _ time.Duration) { u.setTrouble(err) }}
 		if _, err := u.store.Put(ctx, upload); errors.Is(err, fs.ErrNotExist) {
 			_ = u.store.Forget(ctx, upload.Key, upload.File) // the leader aborts what is left
@@ -147,6 +169,7 @@ func (u *uploader) upload(ctx context.Context, f folder, c chunk) error {
 		}
 	}
 	u.setTrouble(nil)
+	u.onUpload()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.done[localChunk{f.series, c.chunkID}] = time.Now()

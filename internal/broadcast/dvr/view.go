@@ -39,7 +39,8 @@ func (s Sight) includes(a Audience) bool {
 type View struct {
 	service *Service
 	room    cluster.Room
-	series  series
+	sources []policy // the series that the room serves
+	series  series   // the one that is being read
 	sight   Sight
 	charge  func(bytes int) error
 	now     millis
@@ -50,7 +51,8 @@ type View struct {
 // several goroutines.
 func (s *Service) View(room cluster.Room, sight Sight, charge func(bytes int) error) View {
 	now := time.Now()
-	return View{service: s, room: room, series: seriesOf(room), sight: sight, charge: charge, now: millisOf(now), cutoff: cutoff(room.DVR, now)}
+	sources := policiesOf(s.node.Registry, room)
+	return View{service: s, room: room, sources: sources, series: seriesOf(room), sight: sight, charge: charge, now: millisOf(now), cutoff: cutoff(room.DVR, sources, now)}
 }
 
 // Range selects the first span that overlaps it. A zero time is unbounded, and the zero Range
@@ -68,6 +70,7 @@ type Span struct {
 // span is a run of chunks whose pieces follow each other.
 type span struct {
 	stream
+	source   *policy
 	chunks   []heldChunk
 	from, to millis // to omits the filler at the end; from may be before the cutoff
 	open     bool
@@ -137,9 +140,9 @@ func shared[V any](ctx context.Context, v View, c *cache[viewKey, V], key viewKe
 	})
 }
 
-// spans returns the spans of the days between two times, which do not overlap, the oldest first.
+// spansOf returns a source's spans of the days between two times, which do not overlap, the oldest first.
 // only, unless nil, limits them to one stream.
-func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []span, absent absences, err error) {
+func (v View) spansOf(ctx context.Context, source *policy, from, to millis, only *stream) (list []span, absent absences, err error) {
 	from, to = max(from, v.cutoff), min(to, v.now)
 	if from > to || v.sight == (Sight{}) {
 		return nil, nil, nil
@@ -156,10 +159,11 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 	latest := map[stream]int{} // the index of each stream's last span
 	var hidden chunk           // the last one before the cutoff
 	for _, c := range all.chunks {
-		if !v.sight.includes(c.audience) || only != nil && c.stream != *only {
+		st, hiddenBefore := source.shown(c.stream), source.hiddenBefore(c.chunk, v.now)
+		if !v.sight.includes(st.audience) || only != nil && st != *only {
 			continue
 		}
-		if c.last < v.cutoff {
+		if c.last < max(v.cutoff, hiddenBefore) {
 			hidden = c.chunk
 			continue
 		}
@@ -169,8 +173,8 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 				list[i].open = false
 			}
 			i, latest[c.stream] = len(list), len(list)
-			list = append(list, span{stream: c.stream, from: c.from, to: c.from, open: slices.Contains(all.open, c.stream)})
-			list[i].startsAtCutoff = c.stream == hidden.stream && c.first == hidden.first+hidden.count
+			list = append(list, span{stream: st, source: source, from: max(c.from, hiddenBefore), to: c.from, open: slices.Contains(all.open, c.stream)})
+			list[i].startsAtCutoff = c.from < hiddenBefore || c.stream == hidden.stream && c.first == hidden.first+hidden.count
 		}
 		list[i].chunks = append(list[i].chunks, c)
 		if c.to > c.from {
@@ -180,7 +184,7 @@ func (v View) spans(ctx context.Context, from, to millis, only *stream) (list []
 	// A generation begins with a cached keyframe, which the previous one has too.
 	end, kept := millis(0), list[:0]
 	for _, s := range list {
-		s.from, s.absent = max(s.from, end), all.absent
+		s.from = max(s.from, end)
 		s.isWritten = s.open && v.now.sub(s.chunks[len(s.chunks)-1].last) < 3*maxPieceLength
 		if s.to > max(s.from, v.cutoff) {
 			kept, end = append(kept, s), s.to
@@ -276,7 +280,7 @@ func (v View) index(ctx context.Context, c *heldChunk) (*index, error) {
 // overlapping returns the consecutive pieces of a span that overlap a range. isCut reports that later
 // pieces cannot follow them, because of a limit or a damaged chunk.
 func (v View) overlapping(ctx context.Context, s span, from, to millis) (list []entry, isCut bool, err error) {
-	from, to = max(from, s.from), min(to, s.to)
+	v, from, to = v.of(s.source), max(from, s.from), min(to, s.to)
 	var chunks []*heldChunk
 	count := 0
 	for i := range s.chunks {
@@ -303,8 +307,9 @@ func (v View) overlapping(ctx context.Context, s span, from, to millis) (list []
 	}
 	list = make([]entry, 0, count)
 	for i, x := range indexes {
+		earliest := max(v.cutoff, s.source.hiddenBefore(chunks[i].chunk, v.now))
 		for j := range x.pieces {
-			if p := &x.pieces[j]; p.Date >= v.cutoff && p.end() > from && p.Date < to {
+			if p := &x.pieces[j]; p.Date >= earliest && p.end() > from && p.Date < to {
 				list = append(list, entry{p, chunks[i], x})
 			}
 		}

@@ -196,8 +196,8 @@ func (w *writer) write(p queuedPiece) (err error) {
 		return nil // it would be erased at once
 	}
 	date, erased := millisOf(p.Date), erasedBefore(room.DVR)
-	// A chunk also ends where the past was erased, so that all of that can be deleted.
-	if c := w.open; c != nil && (c.stream != p.stream || p.Number != c.first+c.count || c.isFull(date, w.space.maxChunk()) || c.from < erased && erased <= date) {
+	// A chunk also ends where the past was erased, so that all of that can be deleted, and where keep changes.
+	if c := w.open; c != nil && (c.stream != p.stream || c.keep != room.DVR.Keep || p.Number != c.first+c.count || c.isFull(date, w.space.maxChunk()) || c.from < erased && erased <= date) {
 		w.closeChunk()
 	}
 	if !w.space.take(int64(p.Size())) {

@@ -2,7 +2,10 @@ package access
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -57,7 +60,7 @@ func (s *Storage) reload() {
 	for _, r := range s.registry.Revocations() {
 		u.put(recordOfRevocation(r))
 	}
-	for _, table := range []string{inviteTable, muteTable, removalTable, string(cluster.StreamKeyItem), string(cluster.SourceItem), string(cluster.DestinationItem)} {
+	for _, table := range []string{inviteTable, muteTable, removalTable, seriesTable, string(cluster.StreamKeyItem), string(cluster.SourceItem), string(cluster.DestinationItem)} {
 		for _, e := range s.registry.Entries(table, "", "", 0) {
 			u.put(recordOfEntry(e))
 		}
@@ -98,6 +101,17 @@ func tenantOf(p Principal, room string) Scope {
 	return Scope{Rooms: append(slices.DeleteFunc(patterns, func(p auth.Pattern) bool { return p == AllRooms }), auth.Pattern(room))}
 }
 
+// TenantName returns a short name that is equal for all tokens that administer the same rooms. It
+// is "" for a token of all rooms, whose rooms each count on their own.
+func (p Principal) TenantName() string {
+	if p.AllowsEverywhere(auth.Admin) {
+		return ""
+	}
+	patterns := slices.Compact(slices.Sorted(slices.Values(p.Patterns(auth.Admin))))
+	sum := sha256.Sum256(fmt.Append(nil, patterns))
+	return hex.EncodeToString(sum[:8])
+}
+
 // exceeds reports whether the rooms of p hold more than quota bytes of a pool. s.mu is held.
 func (s *Storage) exceeds(p Principal, room string, of pool, quota int) bool {
 	if now := time.Now(); now.Sub(s.purged) > purgeInterval {
@@ -116,7 +130,7 @@ func (s *Storage) CheckSettings(p Principal, room string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if quota := settingsQuota * s.quota; s.exceeds(p, room, settingsPool, quota) && s.usage.total[settingsPool] > settingsShort*s.quota {
-		return problem.Newf("registry-quota", "The registry is short of space, and the rooms of this token hold more than %d KiB of settings, invites and recent requests.", quota>>10)
+		return problem.Newf("registry-quota", "The registry is short of space, and the rooms of this token hold more than %d KiB of settings, invites, recent requests and records of deleted DVR video.", quota>>10)
 	}
 	return nil
 }
@@ -124,6 +138,15 @@ func (s *Storage) CheckSettings(p Principal, room string) error {
 // CheckMembers is CheckSettings for a room's new list of members. One that does not grow passes.
 func (s *Storage) CheckMembers(p Principal, room string, members []string) error {
 	if len(members) == 0 || storedSize(members) <= storedSize(lookupRoom(s.registry, room).Members) {
+		return nil
+	}
+	return s.CheckSettings(p, room)
+}
+
+// CheckDVR is CheckSettings for a room that gets dvr, and so leaves a tombstone later. One that has
+// it passes, because no quota may refuse a deletion.
+func (s *Storage) CheckDVR(p Principal, room string) error {
+	if lookupRoom(s.registry, room).DVR != nil {
 		return nil
 	}
 	return s.CheckSettings(p, room)

@@ -18,6 +18,8 @@ const (
 	maxClockSkew = time.Minute
 	// muteTable is the table of package mutes.
 	muteTable = "mute"
+	// seriesTable is the table of package dvrseries.
+	seriesTable = "dvr-series"
 )
 
 // pool is a kind of registry data with a quota of its own, so that one kind never keeps a
@@ -25,7 +27,7 @@ const (
 type pool int
 
 const (
-	settingsPool pool = iota // rooms, their items, invites and mutes
+	settingsPool pool = iota // rooms, their items, invites, mutes and tombstones
 	identityPool             // revocations that name an identity
 	tokenPool                // other revocations of one token, unless they are in kickPool
 	roomPool                 // revocations of a whole room
@@ -84,6 +86,9 @@ func recordOfEntry(e cluster.Entry) record {
 	switch e.Table {
 	case inviteTable, muteTable, string(cluster.StreamKeyItem), string(cluster.SourceItem), string(cluster.DestinationItem):
 		x.room, x.size = e.Room, storedSize(e)
+	case seriesTable: // it outlasts its room
+		x.room, _, _ = strings.Cut(e.Key, "/")
+		x.size = storedSize(e)
 	case removalTable:
 		x.room, _, _ = strings.Cut(e.Key, "/")
 		x.pool, x.size, x.kicked = kickPool, storedSize(e), e.Expires.Add(-removalLife)

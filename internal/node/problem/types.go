@@ -116,6 +116,7 @@ var types = []Type{
 	// Broadcasts.
 	{"rtsp-off", http.StatusNotFound, "The room is not served by RTSP.", "Ask the room's administrator to set rtsp to true, or play it with WHEP.", 0},
 	{"hls-off", http.StatusNotFound, "The room is not served as HLS.", "Ask the room's administrator to set hls to true, or play it with WHEP.", 0},
+	{"store-foreign", http.StatusConflict, "Another installation may have written this video to the store.", "Give each installation its own prefix. If the other is gone, run sluice storage adopt first.", 0},
 	{"dvr-off", http.StatusNotFound, "The room does not store its past, or does not exist.", "Ask the room's administrator to set dvr. What was live before that is not stored.", 0},
 	{"hls-unavailable", http.StatusConflict, "The stream cannot be served as HLS.", "Publish H264, or ask the room's administrator to set transcode to auto.", 0},
 	{"hls-stalled", http.StatusServiceUnavailable, "The stream does not advance.", "The requested part did not appear within three target durations. Reload the playlist.", 1},

@@ -46,6 +46,7 @@ type Found struct {
 }
 
 func (s *Service) serveLookups() {
+	s.rpc.HandleQuery(pathUsage, s.serveUsage)
 	s.rpc.HandleQuery(pathList, func(ctx context.Context, q url.Values) (any, error) {
 		_ = s.Archive.Catalog().Refresh(ctx, scanWait) // see FindLocal
 		limit, err := strconv.Atoi(q.Get("limit"))

@@ -69,6 +69,7 @@ type Service struct {
 	node           *node.Node
 	rpc            *noderpc.RPC
 	baseURL        string
+	dir            string // of the archive
 	publish        func(room string, t events.Type, data any)
 	onSharedStart  func(room string)
 	shareByDefault bool
@@ -83,7 +84,7 @@ func Open(cfg Config) (_ *Service, err error) {
 	archive.Node, archive.Owns = cfg.Node.ID, cfg.Node.Owns
 	s := &Service{
 		Requests: newRequests(&archive, cfg.Node.Registry), Roster: newRoster(&archive, cfg.Node.Registry),
-		node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, publish: cfg.Publish, log: archive.Log, wake: make(chan struct{}, 1),
+		node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, dir: archive.Dir, publish: cfg.Publish, log: archive.Log, wake: make(chan struct{}, 1),
 		Notifier: share.NewNotifier(cfg.Node.Registry, archive.Dir, archive.Log), onSharedStart: cfg.OnSharedStart, shareByDefault: cfg.Share,
 	}
 	s.auto = newAutoRecorder(cfg, s.Requests, s.SharesByDefault)

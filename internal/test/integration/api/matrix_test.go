@@ -147,6 +147,11 @@ var accessMatrix = map[string]string{
 	"POST /v1/calls/:call/cancel":  forCallers,
 	"POST /v1/calls/:call/hangup":  forCallers,
 
+	"GET /v1/storage":                    forAdmins + " other-room", // limited to its own rooms
+	"POST /v1/storage/adopt":             "operator",
+	"POST /v1/rooms/:room/dvr/adopt":     "operator",
+	"DELETE /v1/rooms/:room/dvr/orphans": "operator",
+
 	"GET /v1/cluster":                       "operator",
 	"POST /v1/cluster/transfer":             "operator",
 	"GET /v1/cluster/snapshot":              "operator",

@@ -139,6 +139,9 @@ func staleCases() []staleCase {
 			route: "DELETE /v1/rooms/:room/dvr", name: "turned off", before: steps{createWith(`,"hls":true,"dvr":{}`)}, missed: steps{patch(`{"dvr":null}`)},
 			send: followerGets("DELETE "+room+"/dvr", "", 404), then: steps{get.showing(`"dvr":null`)},
 		},
+		{route: "POST /v1/rooms/:room/dvr/adopt", missed: steps{create}, send: followerGets("POST "+room+"/dvr/adopt", "", 404).showing("no orphaned")},
+		{route: "DELETE /v1/rooms/:room/dvr/orphans", missed: steps{create}, send: followerGets("DELETE "+room+"/dvr/orphans", "", 404)},
+		{route: "POST /v1/storage/adopt", missed: steps{create}, send: followerGets("POST /v1/storage/adopt", "", 404)},
 		{route: "POST /v1/rooms/:room/end", missed: steps{create}, send: followerGets("POST "+room+"/end", "", 204)},
 
 		{

@@ -1,0 +1,57 @@
+package rewind_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+)
+
+const year = 365 * 24 * time.Hour
+
+// runAt runs the node with its clock at an offset from a fixed date.
+func (s *site) runAt(t *testing.T, offset time.Duration, use func()) {
+	t.Helper()
+	sim.RunAt(t, time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC).Add(offset), func(t *testing.T) {
+		s.start(t)
+		use()
+	})
+}
+
+func TestWrongClockDeletesNothingAtOnce(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.runAt(t, 0, func() {
+		s.create(dvrRoom)
+		s.show(0)
+	})
+	s.runAt(t, year, func() {
+		s.Set(`{"dvr":{"keep":7200}}`)
+		time.Sleep(5 * time.Minute)
+		s.wantFrames(operator, "")
+	})
+	s.runAt(t, 10*time.Minute, func() { s.wantFrames(operator, "0-89") })
+	s.runAt(t, year, func() { // this time the clock is right
+		time.Sleep(59 * time.Minute)
+		s.wantOnDisk("0-89")
+		time.Sleep(2 * time.Minute)
+		s.wantOnDisk("")
+	})
+}
+
+func TestErasureUnderAWrongClockSparesLaterVideo(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.runAt(t, 0, func() {
+		s.create(dvrRoom)
+		s.show(0)
+	})
+	s.runAt(t, year, func() { s.Call("", http.MethodDelete, fixture.DVRList, operator, "") })
+	s.runAt(t, 10*time.Minute, func() {
+		s.show(1000)
+		s.wantFrames(operator, "1000-1089")
+		s.wantOnDisk("1000-1089")
+	})
+}

@@ -1,0 +1,85 @@
+//go:build e2e
+
+package rewind_test
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/simstore"
+)
+
+// TestE2ESecondInstallationDeletesOnlyItsOwn has video that production keeps for longer than its chunks say.
+func TestE2ESecondInstallationDeletesOnlyItsOwn(t *testing.T) {
+	s3, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		production := newSite(t, withStore).start(t)
+		production.create(briefRoom)
+		production.show(0)
+		production.Set(dvrRoom)
+		objects := s3.Objects("demo")
+
+		staging := newSite(t, withStore).start(t)
+		staging.create(briefRoom)
+		staging.show(1000)
+		time.Sleep(2 * time.Minute)
+		staging.Call("", http.MethodDelete, "/v1/rooms/demo", operator, "")
+		time.Sleep(2 * time.Minute)
+		if got := s3.Objects("demo"); len(got) == 0 || !slices.Equal(got, objects) {
+			t.Fatalf("got the objects %v, want those of production: %v", got, objects)
+		}
+		production.wantFrames(operator, "0-89")
+		staging.wantLog("WARN", "another installation")
+		staging.Call("store-foreign", http.MethodDelete, orphanPath, operator, "")
+		if production.storage(operator).Store.Foreign || !staging.storage(operator).Store.Foreign {
+			t.Error("want the prefix foreign only for staging")
+		}
+
+		production.stop()
+		staging.Call("", http.MethodPost, "/v1/storage/adopt", operator, "")
+		time.Sleep(2 * time.Minute)
+		if got := s3.Objects(""); got != nil {
+			t.Errorf("got the objects %v, want the orphans of an adopted prefix to expire", got)
+		}
+	})
+}
+
+func TestE2EOrderOutlastsARestart(t *testing.T) {
+	s3, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t, withStore).start(t)
+		s.create(dvrRoom)
+		s.show(0)
+		s.Call("", http.MethodDelete, "/v1/rooms/demo", operator, "")
+		s.stop()
+		if s3.Objects("demo") == nil {
+			t.Fatal("the order was carried out before the restart")
+		}
+		s.start(t)
+		time.Sleep(2 * time.Minute)
+		if got := s3.Objects(""); got != nil {
+			t.Errorf("got the objects %v of a deleted room", got)
+		}
+	})
+}
+
+func TestE2EStoppingUploadsOrWarns(t *testing.T) {
+	s3, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t, withStore).start(t)
+		s.create(dvrRoom)
+		s.publish(0)
+		time.Sleep(2 * time.Second) // for the last part
+		s.stop()
+		s.cfg.DVRDir = t.TempDir() // a container without a volume
+		s.start(t).wantFrames(operator, "0-89")
+
+		s3.Fail(simstore.Any)
+		s.publish(1000)
+		s.stop()
+		s.wantLog("WARN", "not in the store yet")
+	})
+}
