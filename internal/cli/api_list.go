@@ -88,10 +88,15 @@ func printList[T tableRow](list *listPage, asJSON bool, stdout, stderr io.Writer
 	if err == nil && list.Next != nil && !asJSON {
 		_, err = fmt.Fprintf(stderr, "There are more items: continue with --cursor=%s\n", printable.String(*list.Next))
 	}
-	if err == nil && len(list.Unreachable) > 0 {
+	return cmp.Or(err, list.checkComplete())
+}
+
+// checkComplete returns an error if the list lacks the items of unreachable nodes.
+func (list *listPage) checkComplete() error {
+	if len(list.Unreachable) > 0 {
 		return fmt.Errorf("the list is incomplete, because these nodes did not respond: %s", printable.String(strings.Join(list.Unreachable, ", ")))
 	}
-	return err
+	return nil
 }
 
 func writeItems[T tableRow](stdout io.Writer, items []json.RawMessage) error {

@@ -27,6 +27,7 @@ type Commands struct {
 	Init      initCmd        `cmd:"" help:"Create a secure configuration and an admin key. It writes sluice.yaml, keys.txt and admin.txt into the current directory, and overwrites nothing." exit:"0 success, 1 a file exists or cannot be written, 2 invalid command line"`
 	Rooms     roomsCmd       `cmd:"" help:"Manage the rooms, sessions and invites of a running node. With authentication, a command needs the admin grant for the room, unless it names another." exit:"0 success, 1 rejected or an incomplete list, 2 could not run"`
 	Analytics analyticsCmd   `cmd:"" help:"Show how many watched, and how well. The figures cover all nodes, and the rooms for which the token has the admin grant." exit:"0 success, 1 rejected by the node or a node did not respond, 2 could not run"`
+	Storage   storageCmd     `cmd:"" help:"Show disk use and stored video. It covers all nodes, and the rooms for which the token has the admin grant." exit:"0 success, 1 rejected or an incomplete list, 2 could not run"`
 	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants. It requires --key-file, --identity, --room and at least one grant." exit:"0 success, 2 could not run"`
 	Cluster   clusterCmd     `cmd:"" help:"Inspect and manage a cluster. The commands that contact a node need a token with the admin grant on all rooms." exit:"0 success, 1 rejected by the cluster, 2 could not run"`
 	Recording recordingCmd   `cmd:"" help:"List, verify and convert recordings without a running node." exit:"0 success, 1 a file was altered, 2 could not run"`
@@ -107,6 +108,10 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 		err = runBench(ctx, cmd.Bench, stdout, stderr, progress)
 	case "analytics":
 		err = cmd.Analytics.run(ctx, stdout, stderr)
+	case "storage show":
+		err = cmd.Storage.show(ctx, stdout, stderr)
+	case "storage adopt":
+		err = cmd.Storage.adopt(ctx, stdout)
 	case "token":
 		err = runToken(cmd.Token, stdout, stderr)
 	case "recording ls", "recording verify <file>", "recording export <file>", "recording compose <dir>":

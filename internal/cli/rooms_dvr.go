@@ -25,6 +25,12 @@ type dvrCmd struct {
 		roomArg `embed:""`
 		To      *string `placeholder:"TIME" env:"-" help:"Erase what is older than this: a time such as 2030-01-31T18:00:00Z, Unix seconds, or an age such as 5m. A date means its start. Without a zone, it is local time or UTC, whichever is earlier. By default, and at most, now."`
 	} `cmd:"" help:"Erase a room's past, such as a rehearsal. Requires the record grant."`
+	Adopt struct {
+		roomArg `embed:""`
+	} `cmd:"" help:"Bring back a room's orphaned DVR video, as after a restore. This turns dvr on and raises keep as needed, and the video plays only with the record grant. Requires the admin grant on all rooms."`
+	EraseOrphans struct {
+		roomArg `embed:""`
+	} `cmd:"" help:"Erase the orphaned DVR video of a room, which need not exist. Requires the admin grant on all rooms."`
 	Clip clipCmd `cmd:"" help:"Download a part of a room's past as MP4, and print its actual times."`
 }
 
@@ -33,6 +39,10 @@ func (c *roomsCmd) runDVR(ctx context.Context, name string, stdout, stderr io.Wr
 	switch name {
 	case "dvr erase":
 		return c.erase(ctx, stdout)
+	case "dvr adopt":
+		return c.changeOrphans(ctx, http.MethodPost, c.DVR.Adopt.path("dvr", "adopt"), "adopted", stdout)
+	case "dvr erase-orphans":
+		return c.changeOrphans(ctx, http.MethodDelete, c.DVR.EraseOrphans.path("dvr", "orphans"), "erased", stdout)
 	case "dvr clip":
 		return c.DVR.Clip.run(ctx, &c.apiClient, stdout, stderr)
 	default:
