@@ -261,6 +261,15 @@ tests:
       - {eval_time: 5m, expr: *firing, exp_samples: [{labels: '{alertname="SluicePastLost",job="sluice",instance="bad"}', value: 1}]}
       - {eval_time: 21m, expr: *firing, exp_samples: []}
 
+  - name: SluiceDVREvicted
+    input_series:
+      - {series: 'sluice_dvr_deleted_seconds_total{job="sluice",instance="bad",reason="evicted"}', values: 0x4 300x30}
+      - {series: 'sluice_dvr_deleted_seconds_total{job="sluice",instance="good",reason="expired"}', values: 0+60x35}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceDVREvicted",job="sluice",instance="bad"}', value: 1}]}
+      - {eval_time: 21m, expr: *firing, exp_samples: []}
+
   - name: SluiceRecordingDiskFilling
     input_series:
       - {series: 'sluice_recordings_space_bytes{job="sluice",instance="bad"}', values: 200-1x20}

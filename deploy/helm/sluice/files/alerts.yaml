@@ -211,6 +211,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not stored the past of a room, with the cause {{ $labels.cause }}."
           description: The log names the room. docs/reference/rewind.md#states has the remedy for each cause.
+      - alert: SluiceDVREvicted
+        expr: increase(sluice_dvr_deleted_seconds_total{reason="evicted"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} deletes DVR video before it expires, for lack of space."
+          description: The log and the rooms' warnings name the rooms. Add space, raise --dvr-size, or lower dvr.keep.
 
   # Without honorLabels, a ServiceMonitor renames the label endpoint to exported_endpoint.
   - name: sluice-webhooks
