@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -227,5 +228,21 @@ func TestE2ERecoveredRecordingKeepsItsRetention(t *testing.T) {
 		if left := b.s3.Objects(""); left != nil {
 			b.Errorf("got %v, want it expired", left)
 		}
+	})
+}
+
+func TestE2ERecoverySurvivesFailedRequests(t *testing.T) {
+	runBackup(t, func(b backupFixture, n *node) {
+		const killed = 65 * second
+		b.recordAudio(killed, n)
+		b.until(killed)
+		b.kill(n)
+		var failed sync.Map
+		b.s3.Fail(func(r storetest.Request) bool { // the first request of each kind for each chunk
+			_, isRepeated := failed.LoadOrStore(string(r.Op)+r.Key, true)
+			return !isRepeated && strings.HasSuffix(r.Key, ".tar")
+		})
+		b.wantRecovered(b.node("n2"), killed)
+		b.wantNoChunks()
 	})
 }
