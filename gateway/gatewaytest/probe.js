@@ -195,8 +195,8 @@
     };
   };
 
-  // Returns the videos of other participants, in document order.
-  probe.pictures = () => [...document.querySelectorAll('video')].filter((video) => !video.muted)
+  // Returns the videos of other participants, in document order. A video in a dialog is a recording.
+  probe.pictures = () => [...document.querySelectorAll('video')].filter((video) => !video.muted && !video.closest('dialog'))
     .map((video) => ({ ...pictures.get(video), ...(settings.light ? { frames: video.getVideoPlaybackQuality().totalVideoFrames } : {}) }));
 
   // Restarts ICE by PATCH (RFC 9725 section 4.3.3).

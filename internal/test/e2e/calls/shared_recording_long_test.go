@@ -91,7 +91,8 @@ func TestE2ESharedRecordingOfACall(t *testing.T) {
 func TestE2ESharedRecordingOfAMeeting(t *testing.T) {
 	c := hostedCall{harness.KeyedShow{URL: startRecordingNode(t), Browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}}
 	host := c.enter("Ann", fixture.Mint(t, fixture.ClaimsWith("ann", "team", auth.Publish, auth.Subscribe, auth.Record)), harness.TinyCamera)
-	bob := c.enter("Bob", fixture.Mint(t, fixture.ClaimsWith("bob", "team", auth.Subscribe)), noMedia)
+	bob := c.enter("Bob", fixture.Mint(t, fixture.ClaimsWith("bob", "team", auth.Publish, auth.Subscribe)), noMedia)
+	viewer := c.enter("Cy", fixture.Mint(t, fixture.ClaimsWith("cy", "team", auth.Subscribe)), noMedia)
 	host.Until(`sluice.call.camera?.state === 'connected'`)
 	recordShared(t, host, bob)
 	bob.NavigateBy(`location.reload()`)
@@ -99,5 +100,6 @@ func TestE2ESharedRecordingOfAMeeting(t *testing.T) {
 	host.Choose("#record")
 	bob.WaitText("#toasts", "The video of the call is ready.")
 	watchComposed(bob, "#toasts [data-topic=recording] .primary")
+	viewer.WaitText("#toasts", "Ask the host for it.") // someone who may only watch did not take part
 	harness.CheckNoPageErrors(t, host.Page, bob.Page)
 }

@@ -3,6 +3,7 @@
 package media_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -98,7 +99,7 @@ func TestE2EFirefoxOnLoopback(t *testing.T) {
 		if causes[0] != "unreachable" {
 			t.Errorf("%s: got the cause %q, want unreachable", path, causes[0])
 		}
-		page.WaitFor("/Firefox.*--media 0.0.0.0:8189.*opens the media port/.test(document.body.innerText)", harness.JoinLimit)
+		page.WaitFor(fmt.Sprintf("/Firefox.*--media 0.0.0.0:%d, which opens the media port/.test(document.body.innerText)", d.Node.Media.Port()), harness.JoinLimit)
 		page.Close()
 	}
 }
