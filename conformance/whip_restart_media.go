@@ -119,7 +119,15 @@ func (t *T) wantFormerDropped(a *Agent) {
 	a.rebind()
 	a.nominate()
 	old := check{local: former.server.ufrag, remote: former.own.ufrag, pwd: former.server.pwd, timeout: 500 * time.Millisecond}
-	if !t.Until(5*time.Second, func() bool { return !successful(a.check(old)) }) { // RFC 8445 section 8.3.1 allows three seconds
+	isDropped := func() bool {
+		if successful(a.check(old)) {
+			return false
+		}
+		// A stalled server is silent too, so wait for its response to a valid check and ask again.
+		a.check(check{})
+		return !successful(a.check(old))
+	}
+	if !t.Until(5*time.Second, isDropped) { // RFC 8445 section 8.3.1 allows three seconds
 		t.Errorf("expected checks with the previous credentials to fail, but they succeeded for five seconds")
 	}
 	if !t.Until(5*time.Second, func() bool {

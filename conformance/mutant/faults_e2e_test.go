@@ -3,6 +3,7 @@
 package mutant_test
 
 import (
+	"fmt"
 	"hash/crc32"
 	"log/slog"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/conformance/mutant"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
@@ -143,6 +145,7 @@ func tryFaults(t *testing.T, tried []mutant.Fault, quick bool) {
 	t.Helper()
 	faults := make(chan mutant.Fault)
 	without := runDirect(t, backend(t, ""), quick)
+	var machine *realtime.Machine // set before the first fault is sent
 	var workers sync.WaitGroup
 	for range 6 * runtime.GOMAXPROCS(0) { // nearly all of it is waiting
 		nodes := map[string]*gatewaytest.Node{} // separate nodes per worker, to avoid overload
@@ -153,10 +156,11 @@ func tryFaults(t *testing.T, tried []mutant.Fault, quick bool) {
 		}
 		workers.Go(func() {
 			for f := range faults {
-				t.Run(f.Name, func(t *testing.T) { tryFault(t, nodes[mutant.Needs(f.Name)], f, quick, without) })
+				t.Run(f.Name, func(t *testing.T) { tryFault(t, machine, nodes[mutant.Needs(f.Name)], f, quick, without) })
 			}
 		})
 	}
+	machine = realtime.Watch(t)
 	// Start the slowest faults first, so that they do not delay the end of the test.
 	patient := make(map[string]bool)
 	for _, c := range conformance.Checks() {
@@ -173,7 +177,7 @@ func tryFaults(t *testing.T, tried []mutant.Fault, quick bool) {
 	workers.Wait()
 }
 
-func tryFault(t *testing.T, node *gatewaytest.Node, f mutant.Fault, quick bool, without map[string]conformance.Result) {
+func tryFault(t *testing.T, machine *realtime.Machine, node *gatewaytest.Node, f mutant.Fault, quick bool, without map[string]conformance.Result) {
 	t.Helper()
 	if !hasCheck(f.Check) {
 		t.Fatalf("%s has no check", f.Check)
@@ -183,11 +187,18 @@ func tryFault(t *testing.T, node *gatewaytest.Node, f mutant.Fault, quick bool, 
 	if named.Result == conformance.Skip && without[f.Check].Result == conformance.Skip {
 		t.Fatalf("%s is skipped on this node, so it cannot detect its fault: %s", f.Check, named.Detail)
 	}
+	report := func(id, failure string) {
+		if usesMedia(id) {
+			machine.Errorf("%s: %s %s", f.Name, id, failure)
+		} else {
+			t.Errorf("%s: %s %s", f.Name, id, failure)
+		}
+	}
 	if named.Result != conformance.Fail {
-		t.Errorf("%s: %s: got %s %q, want fail: %s", f.Name, f.Check, named.Result, named.Detail, f.What)
+		report(f.Check, fmt.Sprintf("got %s %q, want fail: %s", named.Result, named.Detail, f.What))
 	}
 	for _, id := range failing(results, f.Check, without) {
-		t.Errorf("%s: %s fails as well: %s", f.Name, id, results[id].Detail)
+		report(id, "fails as well: "+results[id].Detail)
 	}
 }
 
@@ -201,6 +212,14 @@ func failing(results map[string]conformance.Result, named string, without map[st
 		}
 	}
 	return list
+}
+
+// usesMedia reports whether a check is in a stage with media. Such checks wait for packets in
+// real time, so a stall can change their results.
+func usesMedia(id string) bool {
+	return slices.ContainsFunc(conformance.Checks(), func(c conformance.Check) bool {
+		return c.ID == id && (c.Stage == conformance.Live || c.Stage == conformance.Alone)
+	})
 }
 
 // hasCheck reports whether a check has the ID.
