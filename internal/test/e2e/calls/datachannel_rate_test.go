@@ -14,10 +14,21 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-func TestDataChannelThroughput(t *testing.T) { floodDataChannels(t) }
+const maxMessageLag = 500 * time.Millisecond
+
+// TestDataChannelThroughput runs in virtual time, where a slow machine cannot make a queue
+// overflow or a timer expire. TestE2EDataChannelFigures sends the same in real time.
+func TestDataChannelThroughput(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		if lag := floodDataChannels(t); lag > maxMessageLag {
+			t.Errorf("got the last message %v late, want at most %v", lag, maxMessageLag)
+		}
+	})
+}
 
 // floodDataChannels checks that a room carries 1,000 messages a second to data channels on its
 // owner and on an edge, in one order, while another client does not read. It returns how late

@@ -33,7 +33,7 @@ func TestE2EPresenceFigures(t *testing.T) {
 }
 
 func TestE2EDataChannelFigures(t *testing.T) {
-	realtime.AtMost(t, "delay of the last message", floodDataChannels(t), 500*time.Millisecond)
+	realtime.AtMost(t, "delay of the last message", floodDataChannels(t), maxMessageLag)
 }
 
 // reportGaps reports the longest time without a new picture that each of two guests has seen of
