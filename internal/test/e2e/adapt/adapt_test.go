@@ -10,35 +10,15 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
-	"github.com/sluicemedia/sluice/internal/test/realtime"
-	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 // adaptationGuard bounds a wait for a new rate. After a failed attempt, the next can take a minute.
 const adaptationGuard = time.Minute + harness.JoinLimit
 
-// wideLink carries the best layer.
-var wideLink = gatewaytest.Narrow(5000)
-
-type adaptLab struct {
-	t        *testing.T
-	encoders []*gatewaytest.Encoder
-	link     *gatewaytest.UDPRelay
-	page     harness.LayerPage
-}
-
+// newAdaptLab returns once the player shows the best layer.
 func newAdaptLab(t *testing.T) *adaptLab {
 	t.Helper()
-	n := fixture.StartTracingNode(t)
-	l := &adaptLab{t: t, link: gatewaytest.NewUDPRelay(t, n.MediaAddr(), 1, nil, nil)}
-	for i, kbps := range []int{150, 500, 2500} {
-		l.encoders = append(l.encoders, gatewaytest.NewEncoder(fmt.Sprint(harness.LowLayer<<i), harness.SteadyVideo(t, harness.LowLayer<<i, kbps)))
-	}
-	gatewaytest.PublishClips(t, n.LocalURL()+"/whip/demo", gatewaytest.Way{}, gatewaytest.Senders(l.encoders, recordingtest.Tone(t))...)
-	l.link.Downlink(wideLink)
-	page := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}).Open(n.LocalURL()+"/play/demo?fit=0", gatewaytest.PageOptions{Via: l.link})
-	l.page = harness.LayerPage{Page: page, T: t, Machine: realtime.Watch(t)}
+	l := openAdaptLab(t)
 	l.waitFor(harness.HighLayer)
 	return l
 }
@@ -100,12 +80,7 @@ func TestE2EAdaptToChromium(t *testing.T) {
 	l.waitFor(harness.MiddleLayer)
 
 	t.Log("only audio fits")
-	l.link.Downlink(gatewaytest.Narrow(100))
-	l.page.WaitFor(`document.body.dataset.phase === 'paused'`, harness.JoinLimit)
-	paused := l.page.Report()
-	l.page.Wait("audio", harness.JoinLimit, func(r gatewaytest.Report) bool {
-		return r.In("audio").PacketsReceived > paused.In("audio").PacketsReceived+100
-	})
+	l.narrowToAudio()
 	l.link.Downlink(wideLink)
 	l.waitFor(harness.MiddleLayer)
 

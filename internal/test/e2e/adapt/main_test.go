@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 // Package adapt_test tests how layers and bit rates follow the capacity of a link.
 package adapt_test

@@ -14,25 +14,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-const (
-	// directCamera is the smallest camera that the page sends with simulcast.
-	directCamera = "width=640&height=360&fps=15"
-	noMicrophone = "&audio=0"
-	// silentCamera takes the least CPU. Most of a page's goes to the audio of a microphone.
-	silentCamera = harness.TinyCamera + noMicrophone
-)
-
-// startLightCall starts a direct call of two in one browser. Ann's page gets the query, and Bob
-// has only a tiny camera.
-func startLightCall(t *testing.T, anns string) (*harness.DirectCall, *gatewaytest.Browser, []*harness.Guest) {
-	t.Helper()
-	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--adapt", "off"}}, `"direct":"auto"`)
-	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	guests := []*harness.Guest{c.Join(b, "ann", anns), c.Join(b, "bob", silentCamera)}
-	c.AwaitStandby(2)
-	return c, b, guests
-}
-
 // watchMoves returns a function that checks how the video of the first two guests has changed its
 // path since: each must have stayed on the old one until the new one had a frame.
 func watchMoves(t *testing.T, guests []*harness.Guest) (check func()) {

@@ -1,12 +1,32 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 package calls_test
 
 import (
 	"testing"
 
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
+
+const (
+	// directCamera is the smallest camera that the page sends with simulcast.
+	directCamera = "width=640&height=360&fps=15"
+	noMicrophone = "&audio=0"
+	// silentCamera takes the least CPU. Most of a page's goes to the audio of a microphone.
+	silentCamera = harness.TinyCamera + noMicrophone
+)
+
+// startLightCall starts a direct call of two in one browser. Ann's page gets the query, and Bob
+// has only a tiny camera.
+func startLightCall(t *testing.T, anns string) (*harness.DirectCall, *gatewaytest.Browser, []*harness.Guest) {
+	t.Helper()
+	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--adapt", "off"}}, `"direct":"auto"`)
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	guests := []*harness.Guest{c.Join(b, "ann", anns), c.Join(b, "bob", silentCamera)}
+	c.AwaitStandby(2)
+	return c, b, guests
+}
 
 func TestE2EDirectCall(t *testing.T) {
 	c, _, guests := startLightCall(t, silentCamera)

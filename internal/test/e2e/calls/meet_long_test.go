@@ -3,7 +3,6 @@
 package calls_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -38,10 +37,6 @@ func TestE2EMeetOfFive(t *testing.T) {
 	c.waitForTiles(3)
 	c.waitForMoving(3)
 	harness.CheckNoPageErrors(t, ann.Page)
-}
-
-func awaitMovingPictures(g *harness.Guest, count int) {
-	g.WaitFor(fmt.Sprintf(`(all => all.length === %d && all.every((one) => one.moving > 0))(window.__probe.pictures())`, count), harness.JoinLimit)
 }
 
 // checkNewcomer waits for the video of all others, and checks that only one started after the join.

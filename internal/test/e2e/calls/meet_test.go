@@ -65,30 +65,6 @@ func openLobby(t *testing.T, b *gatewaytest.Browser, url, name string) *harness.
 	return g
 }
 
-// checkAllVideo waits until every guest sees moving video of every other guest.
-func checkAllVideo(t *testing.T, guests []*harness.Guest) {
-	t.Helper()
-	for _, g := range guests {
-		awaitMovingPictures(g, len(guests)-1)
-	}
-	// Check that the frame counts keep growing.
-	before := make([]string, len(guests))
-	for i, g := range guests {
-		before[i] = frameCounts(g.Pictures())
-	}
-	for i, g := range guests {
-		g.WaitFor(fmt.Sprintf(`((before) => window.__probe.pictures().every((one, i) => one.frames > before[i] + 5))(%s)`, before[i]), harness.JoinLimit)
-	}
-}
-
-func frameCounts(pictures []gatewaytest.Picture) string {
-	counts := make([]string, len(pictures))
-	for i, p := range pictures {
-		counts[i] = fmt.Sprint(p.Frames)
-	}
-	return "[" + strings.Join(counts, ",") + "]"
-}
-
 // checkChat sends a message and checks that every guest sees it under the sender's
 // name.
 func checkChat(t *testing.T, guests []*harness.Guest) {

@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 // Package changes_test tests changes during a broadcast: cuts, backups, codecs, moves and churn.
 package changes_test

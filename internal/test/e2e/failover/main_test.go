@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 // Package failover_test tests clusters whose nodes are killed, frozen, partitioned or lose their disk.
 package failover_test

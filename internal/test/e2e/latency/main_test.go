@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 // Package latency_test measures the latency settings in browsers.
 package latency_test

@@ -12,13 +12,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// player is a page that plays with a latency setting.
-type player struct {
-	harness.Page
-	name, latency string
-	displayDelay  string // an expression for the player's own statistic in milliseconds, or ""
-}
-
 // The extension and the jitter buffer target each work without the other.
 func TestE2EPlayers(t *testing.T) {
 	playInChromium(t, func(p player) {
@@ -38,17 +31,6 @@ func TestE2ELatencyInFirefox(t *testing.T) {
 			awaitLongBuffer(p)
 		}
 	})
-}
-
-const bufferTargets = `JSON.stringify(__probe.connections.at(-1)?.getReceivers().map((r) => r.jitterBufferTarget))`
-
-// awaitLongBuffer waits until the video's frames spend 400 ms in the jitter buffer. A slow machine
-// can only postpone that.
-func awaitLongBuffer(p player) {
-	const sums = `[...(await __probe.connections.at(-1).getStats()).values()].find((s) => s.type === 'inbound-rtp' && s.kind === 'video')`
-	p.Until(`((a, b) => b.jitterBufferEmittedCount > a.jitterBufferEmittedCount &&
-		b.jitterBufferDelay - a.jitterBufferDelay >= 0.4 * (b.jitterBufferEmittedCount - a.jitterBufferEmittedCount)
-	)(` + sums + `, (await new Promise((done) => setTimeout(done, 500)), ` + sums + `))`)
 }
 
 // playInChromium calls observe for each kind of player while it plays.

@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 // Package lipsync_test measures how far converted audio is from its video.
 package lipsync_test

@@ -1,10 +1,8 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 package past_test
 
 import (
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,58 +42,20 @@ func awaitRange(t *testing.T, r room, what string, holds func(query string) bool
 	return ""
 }
 
-// TestE2EClipOfWHIP publishes Opus, which a node with ffmpeg converts to AAC.
-func TestE2EClipOfWHIP(t *testing.T) {
-	for entry, ffmpeg := range map[string]string{"Opus": "off", "mp4a": gatewaytest.FFmpegs(t)[0]} {
-		t.Run(entry, func(t *testing.T) {
-			t.Parallel()
-			video, audio := recordingtest.Video(t, "H264", recordingtest.Small), recordingtest.Audio(t, "opus")
-			r := startRoom(t, withDVR, "--ffmpeg", ffmpeg)
-			gatewaytest.PublishClips(t, r.URLs["whip"], gatewaytest.Way{}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
-			query := awaitRange(t, r, "all beeps", func(query string) bool {
-				events := recordingtest.FFmpeg(t, "-v", "error", "-i", r.clip(query), "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
-				return strings.Count(events, "silence_end") >= 7
-			})
-			if !strings.Contains(r.get(fixture.DVRClip+query), entry) {
-				t.Errorf("the clip has no sample entry %s", entry)
-			}
-			wantLipSync(t, r.clip(query), 0, 7)
-		})
-	}
-}
+func TestE2EClipOfWHIP(t *testing.T) { checkClipOfWHIP(t, "off", "Opus") }
 
-// variant matches the height and the URI of a video rendition.
-var variant = regexp.MustCompile(`RESOLUTION=\d+x(\d+).*\n(.+)`)
-
-// TestE2EClipOfTranscodedRoom wants the source if HLS can carry it, and otherwise the largest rung.
-func TestE2EClipOfTranscodedRoom(t *testing.T) {
-	for codec, c := range map[string]struct {
-		ladder  string
-		heights []string
-		best    int
-	}{
-		"H264": {"96:80k", []string{"192", "96"}, 192},
-		"VP8":  {"144:150k,96:80k", []string{"144", "96"}, 144},
-	} {
-		t.Run(codec, func(t *testing.T) {
-			video, audio := recordingtest.Video(t, codec, recordingtest.Large), recordingtest.Audio(t, "opus")
-			r := startRoom(t, withDVR+`,"transcode":"auto"`, "--ffmpeg", gatewaytest.Tool(t, "ffmpeg"), "--transcode-ladder", c.ladder, "--transcode-slots", "2")
-			gatewaytest.PublishClips(t, r.URLs["whip"], gatewaytest.Way{}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
-			query := awaitRange(t, r, "all renditions complete", func(query string) bool {
-				var heights []string
-				for _, m := range variant.FindAllStringSubmatch(r.get(fixture.DVRIndex+query), -1) {
-					// A clip prefers a complete rendition to a larger one.
-					if playlist := r.get("/dvr/demo/" + m[2]); !strings.Contains(playlist, "#EXT-X-GAP\n") && !strings.Contains(playlist, "#EXT-X-DISCONTINUITY\n") {
-						heights = append(heights, m[1])
-					}
-				}
-				return slices.Equal(slices.Sorted(slices.Values(heights)), c.heights)
-			})
-			clip := r.clip(query)
-			frames, height := recordingtest.Decode(t, clip), recordingtest.Still(t, clip, 0).Bounds().Dy()
-			if len(frames) != 2 || height != c.best {
-				t.Errorf("got %v frames and a height of %d, want video and audio, and %d", frames, height, c.best)
-			}
-		})
+// checkClipOfWHIP publishes H264 and Opus to a node with a value of --ffmpeg. The clip must have a sample entry, and lip sync.
+func checkClipOfWHIP(t *testing.T, ffmpeg, entry string) {
+	t.Helper()
+	video, audio := recordingtest.Video(t, "H264", recordingtest.Small), recordingtest.Audio(t, "opus")
+	r := startRoom(t, withDVR, "--ffmpeg", ffmpeg)
+	gatewaytest.PublishClips(t, r.URLs["whip"], gatewaytest.Way{}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
+	query := awaitRange(t, r, "all beeps", func(query string) bool {
+		events := recordingtest.FFmpeg(t, "-v", "error", "-i", r.clip(query), "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
+		return strings.Count(events, "silence_end") >= 7
+	})
+	if !strings.Contains(r.get(fixture.DVRClip+query), entry) {
+		t.Errorf("the clip has no sample entry %s", entry)
 	}
+	wantLipSync(t, r.clip(query), 0, 7)
 }

@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 package rewind_test
 
@@ -115,7 +115,15 @@ func (s show) end(count int, stop func()) {
 
 // watch opens a page that reads the numbers of the frames.
 func (s show) watch(path string) harness.Page {
-	return s.Watch(path, gatewaytest.PageOptions{Barcode: true, Private: true})
+	p := s.Watch(path, gatewaytest.PageOptions{Barcode: true, Private: true})
+	s.t.Cleanup(func() {
+		if s.t.Failed() {
+			var seen string
+			p.Run(`JSON.stringify({frames: __probe.frames.map(([, , number]) => number), history: window.sluice?.session?.history})`, &seen)
+			s.t.Logf("%s: %s", path, seen)
+		}
+	})
+	return p
 }
 
 // firstFrameAfter runs an action that leaves the page's current frames, and returns the number of the
