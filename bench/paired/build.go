@@ -75,7 +75,7 @@ func (b builder) exportBase(ctx context.Context) (string, error) {
 // default limit for socket buffers. The host's limit cannot be lowered for one process.
 func smallBufferOverlay(tree, prefix string) (string, error) {
 	large, small := []byte("const SocketBuffer = 8 << 20"), []byte("const SocketBuffer = 212992")
-	// The file in this tree and 5ba011f2, in 15cfd28b and in 77cc350.
+	// The file since 5ba011f2, in 15cfd28b and in 77cc350.
 	for _, name := range []string{"session/internal/mux/socket.go", "internal/mux/socket.go", "session/socket.go"} {
 		path := filepath.Join(tree, name)
 		source, _ := os.ReadFile(path) // a missing file does not match

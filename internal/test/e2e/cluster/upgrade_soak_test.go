@@ -10,7 +10,7 @@ import (
 
 // TestE2EClusterUpgradeFromOlderReleases is TestE2EClusterUpgrade for the releases before the last.
 func TestE2EClusterUpgradeFromOlderReleases(t *testing.T) {
-	for _, release := range []string{harness.FirstRelease, harness.SecondRelease} {
+	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease} {
 		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
 	}
 }

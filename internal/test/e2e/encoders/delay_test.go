@@ -38,7 +38,7 @@ func TestE2EDelayAndLipSync(t *testing.T) {
 				first, second := pair%2, 1-pair%2 // the order of connecting and of loading may matter
 				stop := sendClip(t, clip, createMeasuredRoom(t, nodes[first], room)[protocol], createMeasuredRoom(t, nodes[second], room)[protocol])
 				harness.AwaitRoom(t, nodes[1], room)
-				harness.Pause(t, time.Second) // the control's converter starts
+				harness.Pause(t, time.Second) // the viewers join a running stream
 				var pages [2]*gatewaytest.Page
 				for _, side := range []int{first, second} {
 					pages[side] = harness.PlayMarks(browser, nodes[side].URL, room)

@@ -49,10 +49,10 @@ func publications(t *testing.T, c *gatewaytest.Cluster, room string) string {
 	return harness.FetchText(t, c.Nodes[0].URL+"/v1/rooms/"+room+"/publications")
 }
 
-// An edge of the last release knows no original. A stream that began before it joined has one, and
+// An edge of the third release knows no original. A stream that began before it joined has one, and
 // converts it for the edge. A later stream has none.
 func TestE2EOlderEdgeHasSound(t *testing.T) {
-	release, clip := harness.BuildRelease(t, harness.LastRelease), encodeShow(t, 90, "-s 64x36")
+	release, clip := harness.BuildRelease(t, harness.ThirdRelease), encodeShow(t, 90, "-s 64x36")
 	browser, c := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), startOwner(t)
 	earlier, _ := sendToOwner(t, c, "earlier", clip)
 	edge := addEdge(c, release)

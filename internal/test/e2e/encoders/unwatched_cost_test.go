@@ -93,17 +93,18 @@ func wantShare(t *testing.T, what string, got, base, limit cost) {
 	report("CPU and memory, %s: got %.3f, want at most %.2f", what, share, limit)
 }
 
-// TestE2EUnwatchedCost sends H264 at 2.5 Mbit/s with AAC to this tree, and to the last release.
+// TestE2EUnwatchedCost sends H264 at 2.5 Mbit/s with AAC to this tree, and to the third release,
+// which was the last to convert the audio of every stream.
 func TestE2EUnwatchedCost(t *testing.T) {
 	clip := filepath.Join(t.TempDir(), "clip.mp4")
 	recordingtest.FFmpeg(t, append(strings.Fields("-v error -f lavfi -i testsrc2=s=1280x720:r=30 -f lavfi -i sine=r=48000 -t 8 "+
 		"-c:v libx264 -preset ultrafast -g 60 -b:v 2500k -maxrate 2500k -bufsize 2500k -c:a aac -ac 2"), clip)...)
-	program, release := gatewaytest.Build(t), harness.BuildRelease(t, harness.LastRelease)
+	program, release := gatewaytest.Build(t), harness.BuildRelease(t, harness.ThirdRelease)
 	for protocol, limit := range map[string]cost{"rtmp": {0.15, 0.11}, "srt": {0.25, 0.14}} {
 		t.Run(protocol, func(t *testing.T) {
 			base, ours := unwatchedCost(t, release, protocol, clip, 16), unwatchedCost(t, program, protocol, clip, 16)
-			t.Logf("%% of a core and MiB for each of 16 streams: %.2f; the last release %.2f", ours, base)
-			wantShare(t, "relative to the last release", ours, base, limit)
+			t.Logf("%% of a core and MiB for each of 16 streams: %.2f; the third release %.2f", ours, base)
+			wantShare(t, "relative to the third release", ours, base, limit)
 			wantShare(t, "160 streams relative to 16", unwatchedCost(t, program, protocol, clip, 160), ours, cost{1, 1})
 		})
 	}

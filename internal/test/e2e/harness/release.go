@@ -17,7 +17,8 @@ import (
 const (
 	FirstRelease  = "77cc350"
 	SecondRelease = "15cfd28b"
-	LastRelease   = "5ba011f2"
+	ThirdRelease  = "5ba011f2"
+	LastRelease   = "ed8f56ca"
 )
 
 // BuildRelease returns the path of the program at a commit of this repository. It builds
