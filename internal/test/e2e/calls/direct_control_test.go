@@ -21,6 +21,7 @@ func TestE2EDirectCallMovesWithoutAGap(t *testing.T) {
 	start := func(camera string) (*harness.DirectCall, []*harness.Guest) {
 		c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto"`)
 		guests := []*harness.Guest{c.Join(b, "ann", camera), c.Join(b, "bob", noMedia)}
+		c.Machine = realtime.Watch(t) // a page gives up on a peer that stalls, and stays on the gateway
 		c.AwaitStandby(1)
 		return c, guests
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
 // AwaitSessions waits until the node has only healthy sessions, with that many viewers among them.
@@ -51,6 +52,8 @@ type DirectCall struct {
 	T      *testing.T
 	Node   *gatewaytest.Binary
 	Client *http.Client
+	// Machine, if set, judges the timeouts of Await.
+	Machine *realtime.Machine
 }
 
 // DirectState is the response of GET /v1/rooms/{room}/direct.
@@ -69,7 +72,7 @@ type DirectState struct {
 // StartDirectCall starts a node and creates the room with the given settings.
 func StartDirectCall(t *testing.T, o gatewaytest.BinaryOptions, settings string) *DirectCall {
 	t.Helper()
-	c := &DirectCall{t, gatewaytest.StartBinary(t, o), http.DefaultClient}
+	c := &DirectCall{T: t, Node: gatewaytest.StartBinary(t, o), Client: http.DefaultClient}
 	if o.Namespace != nil {
 		c.Client = o.Namespace.Client()
 	}
@@ -119,7 +122,11 @@ func (c *DirectCall) Await(what string, limit time.Duration, ok func(DirectState
 			return s
 		}
 		if time.Now().After(deadline) {
-			c.T.Fatalf("timed out waiting for %s: got %+v", what, s)
+			fatalf := c.T.Fatalf
+			if c.Machine != nil {
+				fatalf = c.Machine.Fatalf
+			}
+			fatalf("timed out waiting for %s: got %+v", what, s)
 		}
 	}
 }

@@ -24,7 +24,12 @@ func TestE2EJoinLateRewindAndReplay(t *testing.T) {
 
 	p.Run(`q('#seek').focus()`, nil)
 	p.Run(`q('#video').addEventListener('emptied', () => { window.keptPicture ??= q('#video').poster.startsWith('data:image/'); })`, nil)
-	checkFrame(t, "Home", firstFrameAfter(p, func() { p.Type(kb.Home) }), stored.first)
+	// Live video jumps too when the browser stalls, so only the frames of the next source count.
+	p.Run(`q('#video').addEventListener('emptied', () => { window.before = __probe.frames.length; }, {once: true})`, nil)
+	checkFrame(t, "Home", firstFrameAfter(p, func() {
+		p.Type(kb.Home)
+		p.Until(`'keptPicture' in window`)
+	}), stored.first)
 	p.WaitText("#state", "Replay")
 	p.Until(`window.keptPicture && !q('#video').poster && q('#mode').hidden`)
 	p.Until(`__probe.connections.every((pc) => pc.signalingState === 'closed')`)
@@ -123,6 +128,7 @@ func TestE2EASpanLeadsIntoTheNext(t *testing.T) {
 	s.Call("PATCH", "/v1/rooms/show", `{"dvr":{"keep":3600,"viewers":false}}`)
 	p.WaitText("#rewind", "Rewind")
 	p.NavigateBy(`q('#rewind').click()`)
+	p.WaitText("#replay", "Watch replay")
 	checkFrame(t, "with the grant record", firstFrameAfter(p, func() { p.Click("#replay") }), earlier.first)
 
 	viewer := s.watch("/play/show?from=" + rfc3339(at) + "#token=watch-key")
