@@ -499,7 +499,7 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/span" } }
                   next: { $ref: "#/components/schemas/next" }
                   now: { $ref: "#/components/schemas/time" }
-                  unreachable: { type: array, items: { type: string }, description: "The nodes whose spans may be missing, and `(store)` for the store." }
+                  unreachable: { type: array, items: { type: string }, description: "The nodes, former members included, whose spans may be missing, and `(store)` for the store." }
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [hls], summary: Same as GET, parameters: *dvrListParameters, responses: *dvrList }
     delete:
@@ -749,7 +749,7 @@ paths:
       tags: [recordings]
       summary: List the recordings shared with the caller in the last 7 days, newest first
       description: |
-        Requires a token with an identity of its own (403 `identity-required`), and no grant. A recording is listed from when it can be
+        Requires a token with an identity of its own (403 `identity-required`). A token whose grants are for other rooms does not see a room's recordings, unless it has `call` on `*` or they are of a call. A recording is listed from when it can be
         played until 7 days after its end. Those of a room in which the token is revoked are left out.
       parameters: &sharedRecordingsParameters
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
@@ -774,7 +774,7 @@ paths:
       tags: [recordings]
       summary: Show a shared recording, with signed URLs
       description: |
-        Requires a token with an identity of its own (403 `identity-required`), and no grant. It works as long as the recording exists.
+        Requires a token with an identity of its own (403 `identity-required`). A token whose grants are for other rooms does not see a room's recordings, unless it has `call` on `*` or they are of a call. It works as long as the recording exists.
         For callers that it is not shared with, the recording does not exist.
       responses: &sharedRecordingResponses
         "200":

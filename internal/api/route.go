@@ -43,6 +43,8 @@ type Route struct {
 	// Destructive marks a route without a body that deletes or ends something, although its
 	// method is not DELETE. Like a DELETE, it refuses a malformed query and a body.
 	Destructive bool
+	// ReadsRange marks a destructive route whose handler checks the times in the query itself.
+	ReadsRange bool
 }
 
 // Media types for Route.Accepts.

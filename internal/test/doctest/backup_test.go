@@ -9,6 +9,8 @@ func TestManualBackup(t *testing.T) {
 	key := p.initialize()
 	node := p.node(serveConfig)
 	p.call(201, "POST", local+"/v1/rooms", key, `{"name":"kept"}`)
+	p.sh(exportToken)
+	p.run("sluice storage", "FREE-IN-DVR-DIR")
 	p.sh("rm admin.txt")
 	p.run("keys.txt > admin.txt")
 	p.run("cluster/snapshot")

@@ -23,6 +23,7 @@ func TestDestructiveRoutesRefuseWhatTheyWouldIgnore(t *testing.T) {
 			for _, tc := range []struct{ query, body, want string }{
 				{"?to=7d;", "", "query-malformed"},
 				{"?to=%WHEN%", "", "query-malformed"},
+				{"?before=7d", "", "query-malformed"},
 				{"", `{"to":"7d"}`, "takes no body"},
 				{"", "to=7d", "takes no body"},
 				{"", `["a"]`, "takes no body"},
