@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 )
 
 const (
@@ -41,7 +42,8 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	place := &clipPlace{holder: p.meter.owner.Holder, room: p.room.Name, isLong: length > shortClip, cancel: cancel}
+	tenant := dvrseries.Get(h.Live.Node.Registry, dvrseries.Current(p.room)).Tenant
+	place := &clipPlace{holder: p.meter.owner.Holder, room: p.room.Name, tenant: tenant, isLong: length > shortClip, cancel: cancel}
 	if err := h.clips.take(place); err != nil {
 		return err
 	}

@@ -15,11 +15,12 @@ const maxClips, maxClipsPerAddress = 8, 2
 type clipPlace struct {
 	holder fairshare.Holder
 	room   string
+	tenant string // of the room; "" if it has none
 	isLong bool
 	cancel context.CancelFunc
 }
 
-// clipShares counts clips by their clients, and by the rooms that they come from.
+// clipShares counts clips by their clients, and by the rooms and tenants that they come from.
 type clipShares struct{ clients, rooms fairshare.Shares }
 
 func (s *clipShares) add(p *clipPlace) {
@@ -29,7 +30,9 @@ func (s *clipShares) add(p *clipPlace) {
 
 func (s *clipShares) of(p *clipPlace) int { return s.clients.Of(p.holder) + s.rooms.Of(p.source()) }
 
-func (p *clipPlace) source() fairshare.Holder { return fairshare.Holder{Identity: p.room} }
+func (p *clipPlace) source() fairshare.Holder {
+	return fairshare.Holder{Credential: p.tenant, Identity: p.room}
+}
 
 // clipLimiter limits the clips that are being written. The zero value is ready.
 type clipLimiter struct {
