@@ -54,7 +54,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		&control.Revocations{Registry: registry, Access: g.access, AuthWebhook: cfg.AuthWebhook != ""},
 		&control.Recordings{Locate: locate, Service: g.record, Signer: g.access.Files, Sources: g.remotes, Log: g.log},
 		&control.Placement{Locate: locate, Node: g.node, Owner: g.owner, Edges: g.edges, SFU: g.sfu},
-		&control.Cluster{Node: g.node, Proxy: proxy, Roster: g.record.Roster, Memory: g.memory},
+		&control.Cluster{Node: g.node, Proxy: proxy, Roster: g.record.Roster, DVR: g.dvr, Memory: g.memory},
 		&control.Drain{Locate: locate, Drainer: g.drainer, BaseURL: g.url},
 		&control.Webhooks{Locate: locate, Outbox: g.outbox, Timeout: cmp.Or(cfg.WebhookTimeout, webhook.DefaultConfig().Timeout)},
 		&pages.Handlers{Pages: g.pages, OpenAPI: cfg.OpenAPI, Advice: directory.Advice, Node: g.node, IsPublic: g.access.Playlists.IsPublic},

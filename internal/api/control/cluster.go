@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/version"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -26,6 +27,7 @@ type Cluster struct {
 	Node   *node.Node
 	Proxy  *noderpc.Proxy
 	Roster *record.Roster
+	DVR    *dvr.Service
 	Memory *memory.Ledger
 }
 
@@ -220,6 +222,11 @@ func (h *Cluster) removeNode(w http.ResponseWriter, r *api.Request) error {
 	err = h.Node.Registry.Remove(r.Context(), h.nodeID(r), force)
 	if err == nil || errors.Is(err, cluster.ErrNotFound) { // a former member may still hold recordings
 		if forgetErr := h.Roster.Forget(r.Context(), h.nodeID(r)); !errors.Is(forgetErr, cluster.ErrNotFound) {
+			err = forgetErr
+		}
+	}
+	if err == nil || errors.Is(err, cluster.ErrNotFound) { // or DVR video
+		if forgetErr := h.DVR.ForgetNode(r.Context(), h.nodeID(r)); !errors.Is(forgetErr, cluster.ErrNotFound) {
 			err = forgetErr
 		}
 	}

@@ -25,10 +25,12 @@ func (f folder) start() millis {
 
 type absences []absence
 
-// holders returns the sorted names of the absent.
-func (list absences) holders() (names []string) {
+// holders returns the sorted names of the absent, without those whose media ends before a time.
+func (list absences) holders(since millis) (names []string) {
 	for _, a := range list {
-		names = append(names, a.holder)
+		if a.to > since || a.holder == storeName {
+			names = append(names, a.holder)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -75,14 +75,19 @@ type lister struct {
 	store   *store.Store            // nil without one
 	cache   *cache[folder, listing] // of the nodes
 	stored  *cache[folder, storeListing]
+	holders *cache[struct{}, map[string]holderRecord] // by node
 }
 
 // apply forgets the listings that a registry change has outdated.
 func (l *lister) apply(c cluster.Change) {
 	switch {
 	case c.Kind == cluster.MemberChanged, c.Kind == cluster.Reloaded: // a node's chunks may have come or gone
+		l.holders.clear()
 		l.cache.clear()
 		l.stored.clear()
+	case c.Kind == cluster.EntryDeleted && c.Entry.Table == holderTable:
+		l.holders.clear()
+		l.cache.clear()
 	case c.Kind == cluster.RoomUpdated && c.Before != nil && c.Before.DVR != nil && c.Room.DVR != nil && c.Room.DVR.Keep > c.Before.DVR.Keep:
 		l.stored.forget(func(f folder) bool { return f.room == c.Room.Name }) // they would show what has expired
 	}
@@ -200,20 +205,25 @@ func (l listing) longest(id chunkID) (found heldChunk) {
 // ofNodes returns what all nodes have in a folder.
 func (l *lister) ofNodes(ctx context.Context, f folder) (listing, error) {
 	return l.cache.get(ctx, f, func() (loaded[listing], error) {
+		members := l.node.Registry.Members()
+		away, err := l.awayFrom(ctx, f, members)
+		if err != nil {
+			return loaded[listing]{}, err
+		}
 		limited, cancel := context.WithTimeout(ctx, listTimeout)
 		defer cancel()
-		result, lifetime := l.loadFromNodes(limited, f)
+		result, lifetime := l.loadFromNodes(limited, f, members)
+		result.absent = append(result.absent, away...)
 		sortChunks(result.chunks)
 		return loaded[listing]{result, result.memory(), lifetime}, ctx.Err()
 	})
 }
 
-func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, lifetime time.Duration) {
+func (l *lister) loadFromNodes(ctx context.Context, f folder, members []cluster.Member) (result listing, lifetime time.Duration) {
 	lifetime = listingLifetime
 	if millisOf(time.Now().Add(-3*chunkLength)).day() <= f.day {
 		lifetime = openLifetime
 	}
-	members := l.node.Registry.Members()
 	own, err := l.holding(ctx, f) // first, because a silent node uses up the time
 	holdings, silent := noderpc.GatherFrom[holding](ctx, l.rpc, members, pathList, url.Values{"series": {f.seriesName()}, "day": {f.day}})
 	if err == nil {
@@ -223,11 +233,6 @@ func (l *lister) loadFromNodes(ctx context.Context, f folder) (result listing, l
 	}
 	if len(silent) > 0 {
 		lifetime = min(lifetime, failureLifetime)
-	}
-	for _, m := range members {
-		if m.State == cluster.Dead && m.Node != l.node.ID {
-			silent = append(silent, m.Node)
-		}
 	}
 	for _, id := range silent {
 		result.absent = append(result.absent, absenceFrom(id, f))

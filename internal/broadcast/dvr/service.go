@@ -84,6 +84,7 @@ type Service struct {
 	surveyor    *surveyor
 	ownership   *ownership
 
+	announcer *announcer
 	lister    *lister
 	fetcher   *fetcher
 	playlists *cache[viewKey, *hls.Response]
@@ -126,9 +127,11 @@ func New(cfg Config) (*Service, error) {
 		s.useStore(disk, changed, cfg.Log)
 	}
 	s.supervisor = &supervisor{cfg: cfg, writers: s.writers, uploader: s.uploader, changed: changed, reported: map[string]roomState{}, packaged: map[string]Cause{}}
+	s.announcer = &announcer{node: cfg.Node, inventory: s.retention.inventory, writers: s.writers, uploader: s.uploader, log: cfg.Log}
 	s.lister = &lister{
 		node: cfg.Node, rpc: cfg.RPC, disk: disk, writers: s.writers, store: cfg.Store,
 		cache: newCache[folder, listing](listingCache, caches.Part(memory.HLS)), stored: newCache[folder, storeListing](listingCache, caches.Part(memory.HLS)),
+		holders: newCache[struct{}, map[string]holderRecord](listingCache, caches.Part(memory.HLS)),
 	}
 	s.fetcher = &fetcher{
 		self: cfg.Node.ID, rpc: cfg.RPC, disk: disk, store: cfg.Store, log: cfg.Log,
@@ -214,6 +217,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-caughtUp:
 			caughtUp = nil
 			usingDisk.Go(func() { s.retention.run(ctx) })
+			usingDisk.Go(func() { s.announcer.run(ctx) })
 			running.Go(func() { s.keeper.Run(ctx) })
 			running.Go(func() { s.evictions.run(ctx) })
 			if s.store != nil {
@@ -224,6 +228,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ticker.C:
 			s.lister.cache.expire()
 			s.lister.stored.expire()
+			s.lister.holders.expire()
 			s.fetcher.indexes.expire()
 			s.fetcher.blocks.expire()
 			s.playlists.expire()
@@ -240,6 +245,7 @@ func (s *Service) FinishUploads(ctx context.Context) {
 	if s.uploader != nil && s.writers.space.used.Load() > 0 {
 		s.uploader.finish(ctx)
 	}
+	s.withdraw(ctx)
 }
 
 // Close unlocks the directory. Run must have returned.

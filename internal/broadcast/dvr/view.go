@@ -92,7 +92,7 @@ func (v View) Spans(ctx context.Context, r Range) (list []Span, unreachable []st
 	key := viewKey{series: v.series, revision: v.room.Revision, sight: v.sight}
 	all, err := shared(ctx, v, v.service.timelines, key, func(ctx context.Context, v View) (timeline, int, error) {
 		spans, absent, err := v.spans(ctx, v.cutoff, v.now, nil)
-		result := timeline{make([]Span, len(spans)), absent.holders()}
+		result := timeline{make([]Span, len(spans)), absent.holders(v.cutoff)}
 		for i, s := range spans {
 			result.spans[i] = Span{From: max(s.from, v.cutoff).time(), To: s.to.time(), Open: s.open, Audience: s.audience}
 			for _, c := range s.chunks {
@@ -190,7 +190,7 @@ func (v View) spansOf(ctx context.Context, source *policy, from, to millis, only
 			kept, end = append(kept, s), s.to
 		}
 	}
-	if n := len(kept); n > 0 && v.now.sub(end) < 2*chunkLength && v.isOwnerAmong(all.absent.holders()) {
+	if n := len(kept); n > 0 && v.now.sub(end) < 2*chunkLength && v.isOwnerAmong(all.absent.holders(v.cutoff)) {
 		kept[n-1].open = true // the owner may be adding to it
 	}
 	return kept, all.absent, nil

@@ -72,6 +72,22 @@ func TestE2EStoreOutlivesTheNode(t *testing.T) {
 	})
 }
 
+func TestE2EDrainedNodeIsNotMissed(t *testing.T) {
+	_, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 2, fixture.WithDVR, withStore, onlyFirstVotes, func(c *gateway.Config) { c.DrainDeadline = time.Minute })
+		nodes[0].CreateRoom(t, "", dvrRoom)
+		fixture.HLSPublish(t, nodes[1], "demo", "", fixture.HLSVideo())
+		time.Sleep(15 * time.Second)
+		if err := nodes[1].Stop(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		wantUnreachable(t, nodes[0], "[]")
+		fixture.HLSGet(t, nodes[0], "", shortClip)
+	})
+}
+
 func TestE2EStoreOutageAndExpiry(t *testing.T) {
 	s3, withStore := startStore(t)
 	sim.Run(t, func(t *testing.T) {
