@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 const (
@@ -83,7 +85,7 @@ func (r request) send(t *testing.T, base string) (*http.Response, []byte) {
 	} else if r.Body != "" {
 		req.Header.Set("Content-Type", "application/sdp")
 	}
-	resp, err := (&http.Client{Timeout: hangGuard}).Do(req)
+	resp, err := (&http.Client{Transport: sim.Client(t).Transport, Timeout: hangGuard}).Do(req)
 	must(t, err)
 	defer resp.Body.Close()
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {

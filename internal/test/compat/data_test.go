@@ -54,6 +54,10 @@ type expected struct {
 
 	// Only 5ba011f2 and later releases have these.
 	Remotes []remote `json:"remotes"`
+
+	// Only ed8f56ca and later releases have these.
+	DVR   []dvrRoom     `json:"dvr"` // on the node's disk
+	Store *storeContent `json:"store"`
 }
 
 type exchange struct {
@@ -77,14 +81,12 @@ func TestStoredData(t *testing.T) {
 			c.WebhookURL, c.WebhookSecretFile = []string{receiverURL}, filepath.Join(dir, "webhook-secret")
 		})
 		for id, frames := range want.Frames {
-			file := downloadRecording(t, base, id)
-			t.Run("decode", func(t *testing.T) { // only this needs ffmpeg
-				if got := recordingtest.Decode(t, file); !slices.Equal(got, frames) {
-					t.Errorf("recording %s: got frames %v, want %v", id, got, frames)
-				}
-			})
+			checkFrames(t, readFile(t, downloadRecording(t, base, id)), frames)
 		}
 		replay(t, base, slices.Concat(want.Files, want.Registry))
+		for _, room := range want.DVR {
+			checkFrames(t, room.download(t, base), room.Frames)
+		}
 		for path, digest := range want.Digests {
 			if _, file := (request{Method: "GET", Path: path}).send(t, base); fmt.Sprintf("%x", sha256.Sum256(file)) != digest {
 				t.Errorf("%s: got %.100q, want a file with the SHA-256 %s", path, file, digest)

@@ -52,6 +52,7 @@ func TestPin(t *testing.T) {
 		received.LoadOrStore(id, body)
 		return http.StatusNoContent
 	})
+	g.video, g.audio = recordingtest.Video(t, "H264", recordingtest.Small), recordingtest.Audio(t, "opus")
 	g.remotes = serveRemotes(t)
 	finished, interrupted, composed := g.writeData()
 	g.want.Time = time.Now().UTC()
@@ -66,6 +67,7 @@ func TestPin(t *testing.T) {
 	g.start(sealing)
 	g.observe(finished, interrupted)
 	g.observeComposed(composed)
+	g.want.DVR = []dvrRoom{g.observeDVR("dvr-in-snapshot"), g.observeDVR("dvr-in-log")}
 	g.want.Deliveries = map[string]string{}
 	for id, body := range received.Range {
 		var event struct{ Time time.Time }
@@ -77,6 +79,7 @@ func TestPin(t *testing.T) {
 	must(t, g.node.Stop())
 	g.observeExports(out)
 	g.observeRemotes(out)
+	g.observeStore(out)
 	text, err := json.MarshalIndent(g.want, "", " ")
 	must(t, err)
 	g.write(out, "expected.json", string(text)+"\n")
@@ -131,6 +134,7 @@ type generator struct {
 	t            *testing.T
 	program, dir string
 	node         *gatewaytest.Binary
+	video, audio *recordingtest.Clip
 	remotes      *remoteServer
 	want         expected
 }
@@ -182,7 +186,10 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	composed = g.compose()
 	g.kill()
 
+	g.writeStore()
+
 	g.start(sealing)
+	g.addVersion4("dvr-in-snapshot")
 	g.addRoom("in-snapshot")
 	g.addTables("tables-in-snapshot")
 	g.addItems("items-in-snapshot")
@@ -200,6 +207,7 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	must(g.t, g.node.Stop())
 
 	g.start(sealing)
+	g.addVersion4("dvr-in-log")
 	g.addRoom("in-log")
 	g.addTables("tables-in-log")
 	g.addItems("items-in-log")
@@ -280,13 +288,18 @@ func (g *generator) join(room, kind, identity string) (token, ticket string) {
 }
 
 func (g *generator) publish(room string) {
-	publish(g.t, g.node.URL, room, recordingtest.Video(g.t, "H264", recordingtest.Small), recordingtest.Audio(g.t, "opus"))
+	publish(g.t, g.node.URL, room, g.video, g.audio)
 }
 
 // record publishes to a room and returns the ID of a running recording with media on disk.
 func (g *generator) record(room string) string {
 	g.publish(room)
-	id := g.call("POST", "/v1/rooms/"+room+"/recordings", adminKey, "{}")["id"].(string)
+	return g.startRecording(room, "{}")
+}
+
+// startRecording records a live room, and returns the recording's ID once it has media on disk.
+func (g *generator) startRecording(room, options string) string {
+	id := g.call("POST", "/v1/rooms/"+room+"/recordings", adminKey, options)["id"].(string)
 	gatewaytest.Eventually(g.t, "media is recorded", func() bool {
 		return g.call("GET", "/v1/recordings/"+id, adminKey, "")["duration_ms"].(float64) >= 1500
 	})
@@ -311,11 +324,11 @@ func (g *generator) observe(finished, interrupted string) {
 	maps.DeleteFunc(recovered.Response.(object), func(name string, _ any) bool {
 		return !slices.Contains([]string{"id", "room", "state", "cause", "complete", "started", "duration_ms"}, name)
 	})
-	g.want.Files = []exchange{
+	g.want.Files = append(g.want.Files, []exchange{
 		whole, recovered, get("/v1/webhooks/dead"),
 		{"signed URL", request{"GET", signed, "", ""}, http.StatusOK, nil},
 		{"signed URL of another recording", request{"GET", strings.Replace(signed, finished, interrupted, 1), "", ""}, http.StatusUnauthorized, nil},
-	}
+	}...)
 	lists := []exchange{get("/v1/rooms"), get("/v1/revocations"), get("/v1/streams")}
 	for _, room := range lists[0].Response.(object)["items"].([]any) {
 		delete(room.(object), "warnings") // they depend on whether the machine has ffmpeg

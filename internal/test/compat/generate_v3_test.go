@@ -52,7 +52,7 @@ func (g *generator) addRemotes(room string, sealed bool) {
 		if view["sealed"] != sealed {
 			g.t.Errorf("%s: got sealed %v, want %v", path, view["sealed"], sealed)
 		}
-		for _, status := range []string{"state", "cause", "node"} {
+		for _, status := range []string{"state", "cause", "detail", "node"} {
 			delete(view, status)
 		}
 		g.expect(path, http.StatusOK, request{"GET", path, adminKey, ""}, view)

@@ -46,7 +46,7 @@ export interface PlayerOptions {
   video: HTMLVideoElement;
   /** By default, the room's program. Only the program falls back to HLS. */
   publication?: string;
-  /** "auto", the default, tries WebRTC and falls back to HLS. */
+  /** "auto", the default, tries WebRTC, and plays HLS for as long as that fails. */
   mode?: 'auto' | 'webrtc' | 'hls';
   /** Asks for a node in this region. */
   region?: string;
@@ -56,6 +56,19 @@ export interface PlayerOptions {
   fit?: boolean;
   /** With false, the player starts paused. */
   autoplay?: boolean;
+  /** Starts in the room's stored past. A string is in RFC 3339. */
+  from?: Date | string;
+  /** With `from`, pauses there. A seek outside that clip, or goLive, removes the limit. */
+  to?: Date | string;
+}
+
+/** An unbroken stretch of a room's stored past. */
+export interface Span {
+  readonly from: Date;
+  /** The node's time while the span is growing. */
+  readonly to: Date;
+  /** Whether it is growing, or waiting for its publisher to return. */
+  readonly open: boolean;
 }
 
 /** The player leaves every state by itself, except "paused", "failed" and "closed". */
@@ -83,13 +96,18 @@ export interface StreamInfo {
   readonly poster: string;
   /** The number of viewers; 0 while the player is not connected. */
   readonly audience: number;
+  /** The language of the room's captions, or ''. */
+  readonly captions: string;
 }
 
 export interface PlayerEvents {
   /** `state`, `notice`, `error` or `protocol` has changed. */
   statechange: Event;
   layerschange: Event;
+  /** `info`, `warning` or `captions` has changed. */
   infochange: Event;
+  /** `spans` or `behind` has changed, or a seek has moved `position`. */
+  timelinechange: Event;
   /** The browser allows no sound yet, so the video was muted. Unmute it on a click. */
   audioblocked: Event;
 }
@@ -99,8 +117,12 @@ export class Player extends Emitter<PlayerEvents> {
   /** Throws a TypeError for an invalid option. */
   constructor(options: PlayerOptions);
   readonly state: PlayerState;
+  /** Whether it is paused because the browser plays nothing by itself, not even muted. Call play() from a click. */
+  readonly autoplayBlocked: boolean;
   /** Why there is no picture. */
   readonly notice: Notice | null;
+  /** Why there is no sound, although the publisher sends some. */
+  readonly warning: Notice | null;
   /** The response that caused the state, if one did. */
   readonly error: SluiceError | null;
   readonly protocol: 'webrtc' | 'hls';
@@ -108,12 +130,26 @@ export class Player extends Emitter<PlayerEvents> {
   readonly displayDelayMs: number | null;
   readonly info: StreamInfo;
   readonly layers: readonly Layer[];
+  /** The past that the viewer may watch, oldest first. Empty unless the room has `dvr`, with a publication, and in the mode "webrtc". */
+  readonly spans: readonly Span[];
+  /** The time of the picture; at live, the node's time. */
+  readonly position: Date;
+  /** Whether it plays the past. */
+  readonly behind: boolean;
+  /** Whether captions are shown. They need HLS, at its delay: with a publication or the mode "webrtc", setting it throws a TypeError. */
+  captions: boolean;
   /** For debugging. Any release may change it. */
   readonly diagnostics: unknown;
-  /** Resumes at live, or tries again at once. */
+  /** Resumes at live or, while behind, at the position. After a failure, it tries again at once. */
   play(): void;
-  /** Ends the session, as pausing the video element does. */
+  /** Ends the session, as pausing the video element does. While behind, it keeps the position. */
   pause(): void;
+  /** Moves to a time, or to the next span; a time near the present leads to live. Throws a RangeError while `spans` is empty. */
+  seek(date: Date | string): void;
+  /** Leaves the past, and plays the live stream. */
+  goLive(): void;
+  /** Resolves to the URL of an MP4 file. It may hold the viewer's key, so do not share it. */
+  clipURL(from: Date | string, to: Date | string): Promise<string>;
   /** '' restores the automatic choice. Throws a RangeError for an unknown layer. */
   selectLayer(id: string): void;
   /** Plays a publication, or with '' the program. After a fallback, it tries WebRTC again. */
@@ -135,6 +171,9 @@ export interface PlayerAttributes {
   mode?: 'auto' | 'webrtc' | 'hls';
   region?: string;
   latency?: Latency;
+  /** RFC 3339. */
+  from?: string;
+  to?: string;
   /** Replaces the room's poster. */
   poster?: string;
   muted?: boolean;
@@ -147,6 +186,7 @@ export interface PlayerElement extends HTMLElement {
   /** Null unless the element is in a document and names a room. Changes take effect in a microtask. */
   readonly player: Player | null;
   readonly video: HTMLVideoElement;
+  /** A function that replaces a function is only stored for the next use. */
   token: Token;
 }
 
@@ -157,6 +197,8 @@ declare global {
 /** What a page may post to its frame of /embed/{room}, once that has loaded. */
 export type EmbedCommand =
   | { sluice: 'subscribe' | 'play' | 'pause' | 'mute' | 'unmute' }
+  | { sluice: 'live' }
+  | { sluice: 'seek'; value: Date | string }
   | { sluice: 'volume'; value: number }
   | { sluice: 'layer'; value: string }
   | { sluice: 'token'; value: string };
@@ -174,6 +216,9 @@ export interface EmbedStatus {
   problem: string;
   info: StreamInfo;
   layers: readonly Layer[];
+  spans: readonly Span[];
+  position: Date;
+  behind: boolean;
   muted: boolean;
   volume: number;
 }
@@ -314,6 +359,8 @@ export interface RoomInfo {
   readonly e2ee: boolean;
   /** The IDs of the recordings in progress. */
   readonly recordings: readonly string[];
+  /** Those of them that are shared with the participants. */
+  readonly sharedRecordings: readonly string[];
 }
 
 export interface PublishingChange {
@@ -413,11 +460,32 @@ export interface PhoneCall {
   readonly created: string;
 }
 
+/** A recording that is shared with the user, who took part in it. */
+export interface SharedRecording {
+  /** Its ID. */
+  readonly recording: string;
+  readonly room: string;
+  /** The call's ID, if the room was that of a call. */
+  readonly call?: string;
+  /** RFC 3339. */
+  readonly started: string;
+  readonly duration_ms: number;
+}
+
+/** The URLs are signed, so a video element can play them without a token. */
+export interface SharedRecordingFiles extends SharedRecording {
+  /** The one video of everybody, if that was composed. */
+  readonly composite?: { readonly url: string };
+  readonly parts: readonly { readonly publication: string; readonly name?: string; readonly url: string }[];
+}
+
 export interface PhoneEventMap {
   statechange: Event;
   /** A call has begun or changed, on any of the user's devices. */
   call: CustomEvent<PhoneCall>;
   presence: Event;
+  /** `recordings` has gained one. That includes those that were shared while the user was offline. */
+  'recording.available': CustomEvent<SharedRecording>;
 }
 
 /** Keeps the token's identity online until it is closed, and places and answers its calls. */
@@ -432,6 +500,8 @@ export class Phone extends Emitter<PhoneEventMap> {
   readonly calls: ReadonlyMap<string, PhoneCall>;
   /** Whether each watched identity is online. */
   readonly online: ReadonlyMap<string, boolean>;
+  /** The newest 20 that are shared with the user, newest first. */
+  readonly recordings: readonly SharedRecording[];
   watch(identities: readonly string[]): void;
   dial(to: readonly string[], options?: { data?: Record<string, unknown>; direct?: 'off' | 'auto'; timeoutMs?: number }): Promise<PhoneCall>;
   /** Answers a call, and returns its room, joined. direct: 'off' keeps the user's address from the others. */
@@ -442,6 +512,10 @@ export class Phone extends Emitter<PhoneEventMap> {
   decline(id: string): Promise<void>;
   /** Cancels or leaves a call, and closes its room. A pending accept or join rejects with an AbortError. */
   hangUp(id: string): Promise<void>;
+  /** Resolves to all recordings that were shared with the user in the last 7 days, newest first. */
+  listRecordings(): Promise<SharedRecording[]>;
+  /** Rejects with the status 404 if the recording was deleted, or is not shared with the user. */
+  getRecording(id: string): Promise<SharedRecordingFiles>;
   /** Goes offline. Calls in progress continue. */
   close(): void;
 }
