@@ -100,6 +100,12 @@ func restoreWarnings(summary *backup.Summary) (warnings []string) {
 				"If the original is still in use, give the copy its own prefix before you start it, or it can change and delete the original's data.")
 		}
 	}
+	for _, line := range summary.Suspended {
+		warnings = append(warnings, fmt.Sprintf("`%s` is now a comment in %s, because it deletes recordings and may be outdated. Check it, and turn it on again.", line, initConfig))
+	}
+	if cfg.DVRSize > 0 {
+		warnings = append(warnings, "dvr-size is that of the backup. If it was raised since, raise it again before you start the node on the old dvr-dir.")
+	}
 	if cfg.Cluster != "" && cfg.Cluster != "off" {
 		warnings = append(warnings, "the node is now a new single-node cluster. Check its cluster and join settings; other nodes must join it with an empty --data.")
 	}

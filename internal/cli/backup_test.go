@@ -128,10 +128,13 @@ func TestRestoreReplacesOutsidePaths(t *testing.T) {
 	}
 
 	t.Chdir(t.TempDir())
-	sluice(t, "restore", withFlags).expect(t, 0, "dvr-store is still that of the original", "its own prefix", "no longer uses ../recordings", "no longer uses "+at("data"))
+	sluice(t, "restore", withFlags).expect(t, 0, "dvr-store is still that of the original", "its own prefix", "is now a comment", "no longer uses ../recordings", "no longer uses "+at("data"))
 	cfg, err := gateway.LoadFile(initConfig)
 	if err != nil || cfg.DVRSize != 2e9 || len(cfg.TrustedProxies) != 2 || strings.Contains(contentOf(t, initConfig), outside) {
 		t.Errorf("got %v and\n%s\nwant the flags, and no outside path", err, contentOf(t, initConfig))
+	}
+	if cfg.RecordKeep != 0 || !strings.Contains(contentOf(t, initConfig), "\n# record-keep:") {
+		t.Errorf("got\n%s\nwant record-keep as a comment", contentOf(t, initConfig))
 	}
 	wantFiles(t, "files", "tls-cert.pem tls-key.pem webhook-endpoint-secrets-1.txt")
 	if got := contentOf(t, "sluice.yaml.orig"); got != original {

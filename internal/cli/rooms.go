@@ -108,7 +108,7 @@ func (c *roomsCmd) run(ctx context.Context, name string, stdout, stderr io.Write
 		return c.remove(ctx, c.Kick.path("sessions", c.Kick.Session), stdout, "session "+c.Kick.Session+" was kicked")
 	case "keys create", "keys list", "keys delete":
 		return c.runKeys(ctx, name, stdout, stderr)
-	case "dvr list", "dvr erase", "dvr clip":
+	case "dvr list", "dvr erase", "dvr clip", "dvr adopt", "dvr erase-orphans":
 		return c.runDVR(ctx, name, stdout, stderr)
 	case "invite create":
 		return c.createInvite(ctx, stdout)

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -22,6 +24,8 @@ type Summary struct {
 	Created time.Time
 	Config  gateway.Config // of the restored node
 	Moves   []Move
+	// Suspended has the lines of the configuration that were turned into comments.
+	Suspended []string
 }
 
 // Restore restores the backup at path into dir, which must hold nothing but that file. After an
@@ -92,7 +96,35 @@ func stage(ctx context.Context, path, staging string) (*Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Summary{restored, m.Created, cfg, m.Moves}, ctx.Err()
+	suspended, err := suspendRetention(filepath.Join(staging, nodeDir), cfg)
+	return &Summary{restored, m.Created, cfg, m.Moves, suspended}, errors.Join(err, ctx.Err())
+}
+
+// suspendRetention turns the limits on recordings into comments, and returns their lines. They may
+// have been raised since the backup, and the node would apply them at once to all that it finds.
+func suspendRetention(dir string, cfg gateway.Config) (lines []string, err error) {
+	unlimited := cfg
+	unlimited.RecordKeep, unlimited.RecordKeepSize = 0, 0
+	limits := difference(&cfg, &unlimited)
+	if limits == "" {
+		return nil, nil
+	}
+	defaults, err := gateway.DefaultConfig()
+	if err != nil {
+		return nil, err
+	}
+	path, original := filepath.Join(dir, configName), filepath.Join(dir, originalName)
+	if _, err := os.Stat(original); errors.Is(err, os.ErrNotExist) {
+		if err := os.Rename(path, original); err != nil {
+			return nil, err
+		}
+	}
+	lines = strings.Split(strings.TrimSpace(limits), "\n")
+	return lines, atomicfile.Write(path, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, "%s\n# These limits delete recordings. Turn them on again if they are still right.\n# %s\n",
+			difference(&unlimited, &defaults), strings.Join(lines, "\n# "))
+		return err
+	})
 }
 
 // install moves all entries of one directory to another, or none.
