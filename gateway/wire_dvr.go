@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -20,7 +21,8 @@ func openDVR(g *Gateway) (_ feature, err error) {
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, Publish: g.roomLog.Publish, Memory: g.memory, Log: g.log,
 		Package: func(ctx context.Context, room string) error { return g.hls.Package(ctx, room) },
 		Prepare: func(ctx context.Context) { _, _ = g.ffmpeg.Probe(ctx) }, // the packager reports a failure
-		Dir:     g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()), OrphanFile: g.cfg.orphanFile(),
+		Dir:     g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()),
+		OrphanFile: g.cfg.orphanFile(), RoomFile: filepath.Join(g.cfg.Data, "dvr-rooms.txt"),
 	}
 	// The directory must exist to be locked. If it cannot be created, the first chunk reports why.
 	_ = os.MkdirAll(cfg.Dir, 0o700)

@@ -12,6 +12,7 @@
 //	uploader   moves closed chunks to the store, which storeExpiry sweeps
 //	policy     decides every deletion by the registry, and deleter carries it out (ADR 96)
 //	ownership  marks the store's prefix, so that installations spare each other's chunks
+//	announcer  tells the cluster which video only this node holds
 //	lister     lists the chunks of all nodes and of the store
 //	fetcher    reads them
 //	View       shows a caller the spans, playlists and clips that it may see

@@ -124,6 +124,12 @@ func (c *openChunk) isFull(next millis, maxBytes int64) bool {
 	return next.sub(c.from) >= chunkLength || c.count == maxPieces || c.indexSize > maxIndexSize/2 || c.bytes >= maxBytes
 }
 
+// isRemoved reports whether something else has removed the chunk's media. Writes would still succeed.
+func (c *openChunk) isRemoved() bool {
+	_, err := os.Stat(c.media.Name())
+	return errors.Is(err, os.ErrNotExist)
+}
+
 // close ends the chunk after its last complete piece.
 func (c *openChunk) close() error {
 	if c.index == nil {

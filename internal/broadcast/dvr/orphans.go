@@ -1,13 +1,9 @@
 package dvr
 
 import (
-	"errors"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 )
 
@@ -21,11 +17,10 @@ const (
 
 // orphanWatch reports the orphans that this node's sweeps find. It is safe for concurrent use.
 type orphanWatch struct {
-	log  *slog.Logger
-	file string // see Config.OrphanFile
+	log *slog.Logger
 
-	updating sync.Mutex // is held during update, and before mu
-	listed   *string    // the content of file; nil if it is unknown
+	updating sync.Mutex // guards file, and is taken before mu
+	file     roomList   // see Config.OrphanFile
 
 	mu    sync.Mutex                    // guards bytes
 	bytes map[location]map[string]int64 // by room
@@ -52,23 +47,7 @@ func (w *orphanWatch) update(at location, usages []seriesUsage) {
 				"room", room, "location", at, "bytes", bytes)
 		}
 	}
-	slices.Sort(rooms)
-	w.writeFile(strings.Join(slices.Compact(rooms), "\n"))
-}
-
-func (w *orphanWatch) writeFile(list string) {
-	if w.file == "" || w.listed != nil && *w.listed == list {
-		return
-	}
-	var err error
-	if list == "" {
-		err = os.Remove(w.file)
-	} else {
-		err = os.WriteFile(w.file, []byte(list+"\n"), 0o600)
-	}
-	if err == nil || errors.Is(err, fs.ErrNotExist) { // otherwise the next sweep tries again
-		w.listed = &list
-	}
+	w.file.write(rooms)
 }
 
 func (w *orphanWatch) warnings(room string) []string {

@@ -19,7 +19,8 @@ const (
 	// An owner has found nothing in the prefix that it did not know, or an administrator has adopted it.
 	roleOwner = "owner"
 	roleGuest = "guest"
-	// installationTable has the ID of this installation as its first key. It is created with the first marker.
+	// installationTable has the ID of this installation as its first key, and its role as the value.
+	// It is created with the first marker.
 	installationTable = "dvr-installation"
 )
 
@@ -94,11 +95,15 @@ func (o *ownership) mark(ctx context.Context, found *survey, role string, remove
 	own := marker{o.id(), role}
 	if role != "" && !slices.Contains(found.markers, own) {
 		defer o.surveyor.latest.Store(nil)
-		if err := o.put(ctx, own); err != nil {
+		if err := putText(ctx, o.store, o.dir, own.key(), "This Sluice installation stores DVR video here.\n"); err != nil {
 			return err
 		}
 	}
 	var err error
+	if e, ok := o.registry.Entry(installationTable, own.installation); ok && string(e.Value) != role {
+		e.Value = []byte(role)
+		_, err = o.registry.PutEntry(ctx, cluster.Request{}, e)
+	}
 	for _, m := range found.markers {
 		if m != own && (removeOthers || m.installation == own.installation) {
 			err = errors.Join(err, o.store.Delete(ctx, m.key()))
@@ -108,17 +113,26 @@ func (o *ownership) mark(ctx context.Context, found *survey, role string, remove
 	return err
 }
 
-func (o *ownership) put(ctx context.Context, m marker) error {
-	dir, err := os.MkdirTemp(o.dir, ".marker")
+// putText uploads a small object by way of a temporary file in dir.
+func putText(ctx context.Context, s *store.Store, dir, key, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+	defer cancel()
+	dir, err := os.MkdirTemp(dir, ".upload")
 	if err != nil {
 		return err
 	}
-	upload := store.Upload{Key: m.key(), File: filepath.Join(dir, m.role), Type: "text/plain"}
-	err = os.WriteFile(upload.File, []byte("This Sluice installation stores DVR video here.\n"), 0o600)
+	upload := store.Upload{Key: key, File: filepath.Join(dir, "text"), Type: "text/plain"}
+	err = os.WriteFile(upload.File, []byte(text), 0o600)
 	if err == nil {
-		_, err = o.store.Put(ctx, upload)
+		_, err = s.Put(ctx, upload)
 	}
 	return errors.Join(err, os.RemoveAll(dir))
+}
+
+// hasLostMarker reports whether something else has removed this installation's marker.
+func (o *ownership) hasLostMarker(found *survey) bool {
+	e, _ := o.registry.Entry(installationTable, o.id())
+	return len(e.Value) > 0 && !slices.ContainsFunc(found.markers, func(m marker) bool { return m.installation == e.Key })
 }
 
 // takeOver makes this installation the sole owner of the prefix.

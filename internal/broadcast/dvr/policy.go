@@ -72,7 +72,7 @@ func (p policy) isKnown() bool { return p.inRoom || p.record.IsDeleted() }
 type terms struct {
 	ordered millis // its pieces before this are erased
 	expired millis // those before this had expired when keep was raised
-	keep    int    // with which it was written, unless that was lowered since
+	keep    int    // with which it was written, unless that was changed since
 }
 
 func (p policy) terms(c chunk, now millis) terms {
@@ -83,8 +83,11 @@ func (p policy) terms(c chunk, now millis) terms {
 		case change.Lowers():
 			t.keep = min(t.keep, change.To)
 			t.ordered = max(t.ordered, min(at, now).add(-seconds(change.To)))
-		case t.keep <= change.From && at.sub(now) <= dvrseries.MaxClockSkew: // a restore may have lowered From
-			t.expired = max(t.expired, at.add(-seconds(change.From)))
+		default:
+			if t.keep <= change.From && at.sub(now) <= dvrseries.MaxClockSkew { // a restore may have lowered From
+				t.expired = max(t.expired, at.add(-seconds(change.From)))
+			}
+			t.keep = max(t.keep, change.To)
 		}
 	}
 	return t

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/node"
 )
 
 const (
@@ -26,7 +28,7 @@ type retention struct {
 	orphans   *orphanWatch
 	uploader  *uploader // nil without a store
 	log       *slog.Logger
-	catchUp   func(context.Context) error
+	node      *node.Node
 	openBytes func() map[series]int64
 	closeOpen func(series)
 	onEvicted func(policy, chunk)
@@ -65,15 +67,24 @@ func (r *retention) sweep(ctx context.Context) error {
 
 // expire deletes what has expired or was erased, and reports the orphans.
 func (r *retention) expire(ctx context.Context) error {
-	inv, err := r.inventory.read(ctx)
+	disk := r.deleter.disk
+	inv, err := r.inventory.verify(ctx)
+	notes, noteErr := disk.raiseNotes()
+	noteErr = errors.Join(noteErr, recoverRaises(ctx, r.node, notes))
 	policies, given := inv.policies(r.deleter.policy), r.deleter.byAge()
+	for s := range r.openBytes() {
+		policies[s] = r.deleter.policy(s)
+	}
+	if err = errors.Join(err, noteErr); err == nil {
+		err = updateRaiseNotes(notes, policies, disk.putRaiseNote, disk.removeRaiseNote)
+	}
 	r.orphans.update(onDisk, inv.usage(policies, given.now))
 	due := slices.DeleteFunc(slices.Collect(maps.Keys(inv)), func(f folder) bool { return !inv.isDue(f, policies[f.series], given) })
-	if len(due) > 0 && r.catchUp(ctx) != nil {
+	if noteErr != nil || len(due) > 0 && r.node.CatchUp(ctx) != nil {
 		given.now = 0 // a node that is cut off may not know that a room keeps more now
 	}
 	for _, f := range due {
-		list, listErr := r.deleter.disk.list(ctx, f)
+		list, listErr := disk.list(ctx, f)
 		err = errors.Join(err, listErr)
 		p := r.deleter.policy(f.series)
 		for _, c := range list {

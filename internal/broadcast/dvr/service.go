@@ -60,6 +60,8 @@ type Config struct {
 	Recordings diskspace.Shared
 	// OrphanFile, unless "", exists while the node knows of orphans, and has the name of a room on each line.
 	OrphanFile string
+	// RoomFile is likewise for the rooms with video in Dir, so that the node notices a missing volume.
+	RoomFile string
 
 	Memory *memory.Ledger
 	Log    *slog.Logger
@@ -118,9 +120,9 @@ func New(cfg Config) (*Service, error) {
 		active: map[series]*writer{}, moved: map[series]movedStream{},
 	}
 	s.retention = &retention{
-		inventory: &diskInventory{disk: disk, clock: clock, turn: make(semaphore, 1)},
-		orphans:   &orphanWatch{log: cfg.Log, file: cfg.OrphanFile, bytes: map[location]map[string]int64{}},
-		space:     s.writers.space, deleter: s.deleter, log: cfg.Log, catchUp: cfg.Node.CatchUp,
+		inventory: &diskInventory{disk: disk, clock: clock, rooms: roomList{path: cfg.RoomFile}, turn: make(semaphore, 1)},
+		orphans:   &orphanWatch{log: cfg.Log, file: roomList{path: cfg.OrphanFile}, bytes: map[location]map[string]int64{}},
+		space:     s.writers.space, deleter: s.deleter, log: cfg.Log, node: cfg.Node,
 		openBytes: s.writers.openBytes, closeOpen: s.writers.closeOpen, onEvicted: s.noteEviction, wake: make(chan struct{}, 1),
 	}
 	if cfg.Store != nil {

@@ -78,6 +78,9 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 	if err == nil {
 		err = e.node.CatchUp(ctx) // a series may be newer than this node's registry
 	}
+	if err == nil {
+		err = recoverRaises(ctx, e.node, found.raises)
+	}
 	if err != nil {
 		return err
 	}
@@ -95,7 +98,7 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 		if found.chunks.isDue(f, p, given(p)) {
 			err = cmp.Or(e.prune(ctx, f, given(p)), err)
 		}
-		if slices.ContainsFunc(batches, func(b batch) bool { return p.verdict(b.newest, given(p)) == "" }) {
+		if slices.ContainsFunc(batches, func(b batch) bool { return !b.isGone(p, given(p)) }) {
 			remaining[f.series] = p
 		}
 	}
@@ -106,7 +109,11 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 	if err != nil {
 		remaining = policies
 	}
-	err = errors.Join(err, e.ownership.update(ctx, found, remaining))
+	err = errors.Join(err, e.ownership.update(ctx, found, remaining), updateRaiseNotes(found.raises, remaining,
+		func(n raiseNote) error {
+			return putText(ctx, e.store, e.ownership.dir, n.key(), "The room's keep was raised.\n")
+		},
+		func(n raiseNote) error { return e.store.Delete(ctx, n.key()) }))
 	e.isMarked.Store(anyPolicy(remaining, policy.isKnown))
 	if !e.wasForeign {
 		_, sweepErr := e.store.Sweep(ctx, staleUpload)
@@ -122,6 +129,9 @@ func (e *storeExpiry) report(found *survey, policies map[series]policy) {
 			"give each installation its own prefix, or run `sluice storage adopt` if the other is gone")
 	}
 	e.wasForeign = isForeign
+	if e.ownership.hasLostMarker(found) {
+		e.log.Warn("--dvr-store lacks the marker that this installation has left with its video; the prefix was changed, emptied, or adopted by another installation")
+	}
 	e.orphans.update(inStore, found.chunks.usage(policies, e.deleter.byAge().now))
 }
 

@@ -26,6 +26,7 @@ type survey struct {
 	chunks  inventory
 	strays  map[localChunk]bool // media whose index may never have been uploaded
 	markers []marker
+	raises  []raiseNote
 }
 
 // surveyor lists the store for one caller after another. A listing outlasts the request that has
@@ -97,6 +98,9 @@ func (s *surveyor) list(ctx context.Context) *survey {
 		found.objects++
 		if o.Room == markerDir {
 			found.markers = append(found.markers, marker{o.ID, o.Name})
+		}
+		if note, ok := parseRaiseNote(o.ID, o.Name); ok && o.Room == raiseDir {
+			found.raises = append(found.raises, note)
 		}
 		f, ok := parseFolder(o.Room, o.ID)
 		if !ok {

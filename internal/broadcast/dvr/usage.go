@@ -54,7 +54,7 @@ func (inv inventory) usage(policies map[series]policy, now millis) []seriesUsage
 	for f, batches := range inv {
 		p := policies[f.series]
 		for _, b := range batches {
-			if !p.isKnown() || p.verdict(b.newest, circumstances{now: now}) == "" {
+			if !p.isKnown() || !b.isGone(p, circumstances{now: now}) {
 				u := all[f.series]
 				u.add(p, b, now)
 				all[f.series] = u
@@ -66,7 +66,7 @@ func (inv inventory) usage(policies map[series]policy, now millis) []seriesUsage
 
 func (u *seriesUsage) add(p policy, b batch, now millis) {
 	u.Room, u.Started = p.room, p.started
-	from, to, keep := b.oldest.from, max(b.newest.to, b.newest.last+1), p.terms(b.newest, now).keep
+	from, to, keep := b.oldest.from, max(b.newest.to, b.newest.last+1), max(p.terms(b.oldest, now).keep, p.terms(b.newest, now).keep)
 	split := from // the video before it is orphaned
 	if !p.inRoom {
 		split = to
@@ -144,6 +144,12 @@ func (s *Service) Usage(ctx context.Context) Usage {
 	for _, m := range s.node.Registry.Members() {
 		if m.State == cluster.Dead && m.Node != s.node.ID {
 			silent = append(silent, m.Node)
+		}
+	}
+	for _, e := range s.node.Registry.Entries(holderTable, "", "", 0) {
+		voter := parseHolderRecord(e).Voter
+		if !slices.ContainsFunc(s.node.Registry.Members(), func(m cluster.Member) bool { return m.Node == e.Key || m.Voter == voter }) {
+			silent = append(silent, e.Key) // a former member
 		}
 	}
 	u.Unreachable = append(u.Unreachable, silent...)

@@ -195,6 +195,9 @@ func (w *writer) write(p queuedPiece) (err error) {
 	if room.DVR == nil || seriesOf(room) != w.series {
 		return nil // it would be erased at once
 	}
+	if w.open != nil && w.open.isRemoved() {
+		w.closeChunk()
+	}
 	date, erased := millisOf(p.Date), erasedBefore(room.DVR)
 	// A chunk also ends where the past was erased, so that all of that can be deleted, and where keep changes.
 	if c := w.open; c != nil && (c.stream != p.stream || c.keep != room.DVR.Keep || p.Number != c.first+c.count || c.isFull(date, w.space.maxChunk()) || c.from < erased && erased <= date) {
@@ -238,7 +241,11 @@ func (w *writer) finishPiece(err error) {
 }
 
 func (w *writer) closeChunk() {
-	if err := w.open.close(); err != nil {
+	isRemoved := w.open.isRemoved()
+	if err := w.open.close(); isRemoved {
+		w.lost.add(CauseDisk, w.open.to.sub(w.open.from))
+		w.log.Error("the last minutes of the room's DVR video are lost, because their file was removed", "room", w.series.room, "dir", w.disk.dir)
+	} else if err != nil {
 		w.log.Error("the last minutes of the room's past are hidden until the node restarts", "room", w.series.room, "err", err)
 	}
 	w.onClose()

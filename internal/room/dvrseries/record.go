@@ -27,7 +27,7 @@ const (
 	// MaxClockSkew is how far in the future an order may be dated before its clock counts as wrong.
 	MaxClockSkew = 10 * time.Second
 
-	// maxKeepChanges limits a record. Forgetting the oldest change can only delete less.
+	// maxKeepChanges limits a record. The oldest change is forgotten first.
 	maxKeepChanges = 16
 )
 

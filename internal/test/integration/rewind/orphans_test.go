@@ -3,6 +3,7 @@ package rewind_test
 import (
 	"log/slog"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -128,6 +129,56 @@ func TestOrderSparesLaterVideo(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.Call("", http.MethodPost, adoptPath, operator, "")
 		s.wantFrames(operator, "0-89")
+	})
+}
+
+// loseARaise raises keep after a show, and then restores an earlier registry or loses it.
+func loseARaise(s *site, hasBackup bool) {
+	s.create(briefRoom)
+	backup := s.backUp()
+	s.show(0)
+	s.Set(dvrRoom)
+	time.Sleep(3 * time.Minute)
+	if hasBackup {
+		s.restore(backup)
+	} else {
+		s.restore("")
+		s.create(briefRoom)
+	}
+	time.Sleep(time.Minute)
+	s.Call("", http.MethodPost, adoptPath, operator, "")
+	s.wantFrames(operator, "0-89")
+}
+
+func TestRaiseOfKeepOutlastsTheRegistry(t *testing.T) {
+	t.Parallel()
+	for _, hasBackup := range []bool{false, true} {
+		sim.Run(t, func(t *testing.T) { loseARaise(newSite(t).start(t), hasBackup) })
+	}
+}
+
+func TestLostVolumeIsReported(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t).start(t)
+		s.create(dvrRoom)
+		s.show(0)
+		time.Sleep(10 * time.Second)
+		s.stop()
+		s.cfg.DVRDir = t.TempDir()
+		s.start(t)
+		fixture.HLSPublish(t, s.Node, "demo", operator, fixture.NumberedVideo(0))
+		time.Sleep(10 * time.Second)
+		s.wantLog("WARN", "missing from the disk", "room=demo")
+
+		if err := os.RemoveAll(s.cfg.DVRDir); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		lost := fixture.HLSMetric(s.Node.Metrics(t), `sluice_dvr_lost_seconds_total{cause="disk"}`)
+		if frames := framesIn(stored(t, s.cfg.DVRDir)); frames == "" || lost == 0 {
+			t.Errorf("got the frames %q and %v lost seconds, want the removed chunk counted, and a new one", frames, lost)
+		}
 	})
 }
 

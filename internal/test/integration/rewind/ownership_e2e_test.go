@@ -12,14 +12,32 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/simstore"
 )
 
-// TestE2ESecondInstallationDeletesOnlyItsOwn has video that production keeps for longer than its chunks say.
+func TestE2ERaiseOfKeepOutlastsTheRegistry(t *testing.T) {
+	_, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) { loseARaise(newSite(t, withStore).start(t), false) })
+}
+
+func TestE2EMissingPrefixIsReported(t *testing.T) {
+	_, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t, withStore).start(t)
+		s.create(dvrRoom)
+		s.show(0)
+		time.Sleep(time.Minute)
+		s.stop()
+		s.cfg.DVRStore += "/mistyped"
+		s.start(t)
+		time.Sleep(time.Second)
+		s.wantLog("WARN", "lacks the marker")
+	})
+}
+
 func TestE2ESecondInstallationDeletesOnlyItsOwn(t *testing.T) {
 	s3, withStore := startStore(t)
 	sim.Run(t, func(t *testing.T) {
 		production := newSite(t, withStore).start(t)
-		production.create(briefRoom)
+		production.create(`{"name":"demo","hls":true,"dvr":{"keep":420}}`)
 		production.show(0)
-		production.Set(dvrRoom)
 		objects := s3.Objects("demo")
 
 		staging := newSite(t, withStore).start(t)
@@ -39,6 +57,10 @@ func TestE2ESecondInstallationDeletesOnlyItsOwn(t *testing.T) {
 		}
 
 		production.stop()
+		time.Sleep(16 * time.Minute)
+		if got := s3.Objects("demo"); !slices.Equal(got, objects) {
+			t.Fatalf("got the objects %v, want nothing to expire in a foreign prefix", got)
+		}
 		staging.Call("", http.MethodPost, "/v1/storage/adopt", operator, "")
 		time.Sleep(2 * time.Minute)
 		if got := s3.Objects(""); got != nil {

@@ -1,0 +1,102 @@
+package dvr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
+	"github.com/sluicemedia/sluice/recording/store"
+)
+
+// raiseDir holds the raiseNotes: as SERIES+NAME on a disk, and as SERIES/NAME in the store. These are
+// a stored format.
+const raiseDir = "raises.v1"
+
+// raiseNote is a file beside a series' chunks whose name says that keep was raised. The older chunks still
+// name the lower value, by which they would expire after the registry is lost or restored.
+type raiseNote struct {
+	series
+	at   millis
+	keep int
+}
+
+func (n raiseNote) name() string { return fmt.Sprintf("%d_%d", n.at, n.keep) }
+
+func (n raiseNote) key() string { return store.Key(raiseDir, n.seriesName(), n.name()) }
+
+func parseRaiseNote(seriesName, name string) (n raiseNote, ok bool) {
+	n.series, ok = parseSeries(seriesName)
+	_, err := fmt.Sscanf(name, "%d_%d", &n.at, &n.keep)
+	return n, ok && err == nil && n.name() == name && n.keep > 0 && n.keep <= longestKeep
+}
+
+// recoverRaises puts the raises of some notes back into the registry. Nothing may expire unless it succeeds.
+func recoverRaises(ctx context.Context, n *node.Node, notes []raiseNote) error {
+	for _, note := range notes {
+		if !dvrseries.Get(n.Registry, note.id()).LacksRaise(note.at.time()) {
+			continue
+		}
+		if err := n.CatchUp(ctx); err != nil {
+			return err
+		}
+		if err := dvrseries.RecoverRaise(ctx, n.Registry, note.id(), note.at.time(), note.keep); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// updateRaiseNotes adds a note for the last raise of each series of a room, and removes the notes
+// that this replaces or whose series has no chunks. policies has the series with chunks.
+func updateRaiseNotes(present []raiseNote, policies map[series]policy, put, remove func(raiseNote) error) error {
+	wanted := map[series]raiseNote{}
+	for s, p := range policies {
+		raise, ok := p.record.LastRaise()
+		if !ok || !p.inRoom {
+			continue
+		}
+		wanted[s] = raiseNote{s, millisOf(raise.At), raise.To}
+		if !slices.Contains(present, wanted[s]) {
+			if err := put(wanted[s]); err != nil {
+				return err
+			}
+		}
+	}
+	var err error
+	for _, n := range present {
+		if _, hasChunks := policies[n.series]; !hasChunks || wanted[n.series].at > n.at {
+			err = errors.Join(err, remove(n))
+		}
+	}
+	return err
+}
+
+func (d *disk) raiseNotes() (list []raiseNote, err error) {
+	names, err := readNames(filepath.Join(d.dir, raiseDir))
+	for _, file := range names {
+		seriesName, name, _ := strings.Cut(file, "+")
+		if n, ok := parseRaiseNote(seriesName, name); ok {
+			list = append(list, n)
+		}
+	}
+	return list, err
+}
+
+func (d *disk) raiseNotePath(n raiseNote) string {
+	return filepath.Join(d.dir, raiseDir, n.seriesName()+"+"+n.name())
+}
+
+func (d *disk) putRaiseNote(n raiseNote) error {
+	if err := os.MkdirAll(filepath.Join(d.dir, raiseDir), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(d.raiseNotePath(n), nil, 0o600)
+}
+
+func (d *disk) removeRaiseNote(n raiseNote) error { return os.Remove(d.raiseNotePath(n)) }
