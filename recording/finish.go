@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/recording/finisher"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/spool"
@@ -45,7 +46,9 @@ func (a *Archive) createParts(ctx context.Context, dir string, r *record) error 
 	if err != nil {
 		return err
 	}
-	job := finisher.Job{Spools: names, Dir: dir, Started: r.Started.Time, Rejoin: a.cfg.Rejoin}
+	account := a.cfg.Memory.OpenRoom(r.Room, memory.Queues)
+	defer account.Close()
+	job := finisher.Job{Spools: names, Dir: dir, Started: r.Started.Time, Rejoin: a.cfg.Rejoin, OnFrames: a.cfg.frameMeter(account)}
 	switch {
 	case r.Cause == recorder.Disk:
 		job.Torn = spool.Disk

@@ -30,9 +30,6 @@ const (
 	// pollInterval is how often the scheduler checks active recordings when nothing
 	// changes.
 	pollInterval = 500 * time.Millisecond
-	// maxFrames limits the size of the finisher's frame table at any frame rate. It is
-	// about 17 hours of one camera.
-	maxFrames = 5_000_000
 	// announceDelay is the longest time that the receivers of OnChange take to persist
 	// an event.
 	announceDelay = 15 * time.Second
@@ -80,7 +77,7 @@ func (s *scheduler) nextJob(e *entry, now time.Time) job {
 	switch {
 	case e.job != jobNone || e.holds > 0 || now.Before(e.retryAt):
 	case e.recorder != nil:
-		atLimit := now.Sub(e.Started.Time) >= s.cfg.Rotate || e.recorder.Frames() >= maxFrames
+		atLimit := now.Sub(e.Started.Time) >= s.cfg.Rotate || e.recorder.Frames() >= s.cfg.frameLimit()
 		if atLimit && e.recorder.OnAir() && e.isVisible() && !e.stopping && !s.table.closed {
 			return jobRotate
 		}

@@ -35,6 +35,8 @@ type Job struct {
 	Started time.Time     // start of the recording; zero means the start of its first part
 	Rejoin  time.Duration // a publisher that was absent for longer starts a new part
 	Torn    spool.Reason  // reason to report for unterminated spool files; "" means spool.Killed
+	// OnFrames, if not nil, is told of the frames that Finish holds in memory, as in spool.ReadMetered.
+	OnFrames func(count int) error `json:"-"`
 }
 
 // Result is the output of Finish.
@@ -46,11 +48,11 @@ type Result struct {
 
 // Finish writes one file for each part. An error in one publisher's media does not
 // affect the other parts. Finish returns ErrNothing if it wrote no part; any other
-// error comes from the disk or ctx.
+// error comes from the disk, ctx or job.OnFrames.
 func Finish(ctx context.Context, job Job) (res Result, err error) {
 	var files []*spool.File
 	for _, name := range job.Spools {
-		switch f, err := spool.Read(ctx, name); {
+		switch f, err := spool.ReadMetered(ctx, name, job.OnFrames); {
 		case errors.Is(err, spool.ErrUnreadable):
 			res.Omitted = errors.Join(res.Omitted, err)
 		case err != nil:

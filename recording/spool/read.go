@@ -94,7 +94,11 @@ func Gone(names []string) string {
 
 // Read reads all intact clusters of a file, including those that follow damage. It
 // returns ErrUnreadable if the header is invalid.
-func Read(ctx context.Context, name string) (*File, error) {
+func Read(ctx context.Context, name string) (*File, error) { return ReadMetered(ctx, name, nil) }
+
+// ReadMetered is like Read, but tells onFrames, unless that is nil, how many frames each cluster has
+// added. It stops with the first error of onFrames.
+func ReadMetered(ctx context.Context, name string, onFrames func(count int) error) (*File, error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
@@ -114,9 +118,13 @@ func Read(ctx context.Context, name string) (*File, error) {
 	case err != nil:
 		return nil, err
 	}
-	for err == nil && !f.Whole {
+	for reported := 0; err == nil && !f.Whole; {
 		if err = ctx.Err(); err == nil {
 			err = f.next(in)
+		}
+		if err == nil && onFrames != nil {
+			count := f.countFrames()
+			err, reported = onFrames(count-reported), count
 		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -124,6 +132,13 @@ func Read(ctx context.Context, name string) (*File, error) {
 	}
 	f.addTrailingHoles()
 	return f, nil
+}
+
+func (f *File) countFrames() (count int) {
+	for _, s := range f.Streams {
+		count += len(s.Frames)
+	}
+	return count
 }
 
 // ReadHead reads only the head of a file.
