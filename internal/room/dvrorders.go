@@ -33,7 +33,7 @@ func (s *Service) ErasePast(ctx context.Context, by Author, name string, before 
 // AdoptOrphans makes orphans a part of a room's video. So that all of them play, it turns on hls and
 // dvr, and raises keep.
 func (s *Service) AdoptOrphans(ctx context.Context, by Author, name string, orphans Orphans, pre Precondition) (cluster.Room, error) {
-	e := edit{video: dvrseries.Intent{Adopt: orphans.Series}, minKeep: min(max(orphans.Keep, minKeep), maxKeep)}
+	e := edit{video: dvrseries.Intent{Adopt: orphans.Series, AdoptBeyondKeep: orphans.BeyondKeep}, minKeep: min(max(orphans.Keep, minKeep), maxKeep)}
 	e.change.HLS.Set, e.change.HLS.Value = true, true
 	r, err := s.write(ctx, name, e, pre)
 	if err == nil {

@@ -11,18 +11,21 @@ import (
 // clock. Adopted video counts as locked whatever its chunks say, because the room may have had
 // another owner.
 
+// isAdopted reports whether the chunk that begins at a time was an orphan.
+func (p *policy) isAdopted(from millis) bool { return p.adopted || from < millisOf(p.record.Adopted) }
+
 // shown returns the stream under which a chunk of the series appears.
-func (p *policy) shown(st stream) stream {
-	if p.adopted {
-		st.audience = Locked
+func (p *policy) shown(id chunkID) stream {
+	if p.isAdopted(id.from) {
+		id.audience = Locked
 	}
-	return st
+	return id.stream
 }
 
 // storedAs is the inverse of shown.
-func (p *policy) storedAs(st stream) []stream {
+func (p *policy) storedAs(from millis, st stream) []stream {
 	switch {
-	case !p.adopted:
+	case !p.isAdopted(from):
 		return []stream{st}
 	case st.audience == Locked:
 		return []stream{{Public, st.generation}, {Private, st.generation}, st}
@@ -65,9 +68,10 @@ func (v View) Open(ctx context.Context, streamName, file string) (File, error) {
 	if !ok || !v.sight.includes(st.audience) {
 		return File{}, errGone
 	}
+	from, _, _, _ := parseFileName(file) // open refuses a malformed name
 	var failure error
 	for _, source := range v.sources {
-		for _, stored := range source.storedAs(st) {
+		for _, stored := range source.storedAs(from, st) {
 			f, err := v.of(&source).open(ctx, &source, stored, file)
 			if err == nil {
 				f.Audience = st.audience

@@ -159,7 +159,7 @@ func (v View) spansOf(ctx context.Context, source *policy, from, to millis, only
 	latest := map[stream]int{} // the index of each stream's last span
 	var hidden chunk           // the last one before the cutoff
 	for _, c := range all.chunks {
-		st, hiddenBefore := source.shown(c.stream), source.hiddenBefore(c.chunk, v.now)
+		st, hiddenBefore := source.shown(c.chunkID), source.hiddenBefore(c.chunk, v.now)
 		if !v.sight.includes(st.audience) || only != nil && st != *only {
 			continue
 		}
@@ -168,12 +168,12 @@ func (v View) spansOf(ctx context.Context, source *policy, from, to millis, only
 			continue
 		}
 		i, known := latest[c.stream]
-		if !known || !list[i].continuesWith(c) {
+		if !known || list[i].stream != st || !list[i].continuesWith(c) {
 			if known {
 				list[i].open = false
 			}
 			i, latest[c.stream] = len(list), len(list)
-			list = append(list, span{stream: st, source: source, from: max(c.from, hiddenBefore), to: c.from, open: slices.Contains(all.open, c.stream)})
+			list = append(list, span{stream: st, source: source, from: max(c.from, hiddenBefore), to: c.from, open: slices.Contains(all.open, st)})
 			list[i].startsAtCutoff = c.from < hiddenBefore || c.stream == hidden.stream && c.first == hidden.first+hidden.count
 		}
 		list[i].chunks = append(list[i].chunks, c)

@@ -55,6 +55,9 @@ type Record struct {
 	Erased  time.Time    `json:"erased,omitzero"`  // as cluster.DVR.Erased, which the current series uses
 	Keeps   []KeepChange `json:"keeps,omitempty"`  // the oldest first
 
+	// Adopted is the time before which its chunks were orphans, because a restore had lowered keep.
+	Adopted time.Time `json:"adopted,omitzero"`
+
 	// Only the current series of a room has these.
 	Tenant  string    `json:"tenant,omitempty"` // see access.Principal.TenantName
 	Earlier []Earlier `json:"earlier,omitempty"`

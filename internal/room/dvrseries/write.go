@@ -15,6 +15,8 @@ type Intent struct {
 	Tenant      string    // of the author; "" for none
 	EraseBefore time.Time // the room's earlier series are erased up to it too
 	Adopt       []Earlier
+	// AdoptBeyondKeep counts what the room's keep has hidden so far as adopted.
+	AdoptBeyondKeep bool
 	// EraseBeyondKeep erases what the room's keep hides, whatever it was written with.
 	EraseBeyondKeep bool
 	// Continues keeps the room's series as an earlier one, although the room begins another.
@@ -86,6 +88,9 @@ func (w *Write) addTombstones(id ID, after *cluster.DVR) {
 		w.records[id] = Record{Deleted: w.now.Add(MaxClockSkew), Erased: r.Erased}
 		return
 	}
+	if w.intent.AdoptBeyondKeep {
+		r.Adopted = w.now.Add(-time.Duration(keep) * time.Second)
+	}
 	if w.intent.EraseBeyondKeep {
 		keep = MaxKeep
 	}
@@ -111,7 +116,7 @@ func (w *Write) continueAs(next ID) {
 	id, erased := Current(w.before), w.before.DVR.Erased
 	old := w.get(id)
 	w.records[next] = Record{Tenant: old.Tenant, Earlier: append(old.Earlier, Earlier{Started: id.Started, Until: erased})}
-	w.records[id] = Record{Erased: erased, Keeps: old.Keeps}
+	w.records[id] = Record{Erased: erased, Keeps: old.Keeps, Adopted: old.Adopted}
 }
 
 // HasRecords reports whether the write changes more than the room's settings.
@@ -130,7 +135,7 @@ func (w *Write) entries() (list []cluster.Entry) {
 func (w *Write) Commit(ctx context.Context, request cluster.Request, after *cluster.Room) (stored cluster.Room, err error) {
 	if w.HasRecords() {
 		stored, err = w.registry.ChangeRoom(ctx, request, w.before, after, w.entries())
-		if !errors.Is(err, cluster.ErrUpgrade) || w.intent.Continues || len(w.intent.Adopt) > 0 {
+		if !errors.Is(err, cluster.ErrUpgrade) || w.intent.Continues || w.intent.AdoptBeyondKeep || len(w.intent.Adopt) > 0 {
 			return stored, err
 		}
 	}

@@ -44,6 +44,7 @@ func TestRestoreLeavesOrphans(t *testing.T) {
 				s.WantText(s.Call("", http.MethodGet, "/v1/rooms/demo", operator, ""), "sluice rooms dvr adopt demo")
 				s.WantText(s.Call("", http.MethodPost, adoptPath, operator, ""), `"keep":3600`)
 				s.wantFrames(operator, "0-89")
+				s.wantFrames(fixture.Mint(t, fixture.ClaimsWith("viewer", "demo", auth.Subscribe)), "")
 				s.Call("not-found", http.MethodPost, adoptPath, operator, "")
 			})
 		})
