@@ -23,6 +23,7 @@ type policy struct {
 	series
 	record  dvrseries.Record
 	erased  millis // everything before it is erased
+	doubted millis // everything before it is hidden as an orphan; see Record.DoubtsErasure
 	keep    int    // of the room of this name, in seconds; 0 if that has no dvr
 	inRoom  bool   // the room serves the series
 	adopted bool
@@ -46,7 +47,12 @@ func policyIn(registry *cluster.Node, room cluster.Room, s series) policy {
 	}
 	p.keep = room.DVR.Keep
 	if s == seriesOf(room) {
-		p.inRoom, p.tenant, p.erased = true, p.record.Tenant, max(p.erased, erasedBefore(room.DVR))
+		p.inRoom, p.tenant = true, p.record.Tenant
+		if p.record.DoubtsErasure(room.DVR) {
+			p.doubted = erasedBefore(room.DVR)
+		} else {
+			p.erased = max(p.erased, erasedBefore(room.DVR))
+		}
 		return p
 	}
 	current := dvrseries.Get(registry, dvrseries.Current(room))
@@ -122,7 +128,7 @@ func (p policy) verdict(c chunk, given circumstances) reason {
 // keep is now.
 func (p policy) hiddenBefore(c chunk, now millis) millis {
 	t := p.terms(c, now)
-	return max(t.ordered, t.expired)
+	return max(t.ordered, t.expired, p.doubted)
 }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }

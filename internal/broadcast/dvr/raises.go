@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/room/dvrseries"
@@ -36,7 +37,7 @@ func parseRaiseNote(seriesName, name string) (n raiseNote, ok bool) {
 	return n, ok && err == nil && n.name() == name && n.keep > 0 && n.keep <= longestKeep
 }
 
-// recoverRaises puts the raises of some notes back into the registry. Nothing may expire unless it succeeds.
+// recoverRaises puts the raises of some notes back into the registry. Only eviction may delete unless it succeeds.
 func recoverRaises(ctx context.Context, n *node.Node, notes []raiseNote) error {
 	for _, note := range notes {
 		if !dvrseries.Get(n.Registry, note.id()).LacksRaise(note.at.time()) {
@@ -45,7 +46,30 @@ func recoverRaises(ctx context.Context, n *node.Node, notes []raiseNote) error {
 		if err := n.CatchUp(ctx); err != nil {
 			return err
 		}
-		if err := dvrseries.RecoverRaise(ctx, n.Registry, note.id(), note.at.time(), note.keep); err != nil {
+		if err := dvrseries.AddRaise(ctx, n.Registry, note.id(), dvrseries.KeepChange{At: note.at.time(), To: note.keep, Recovered: true}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordOlderRaises records a raise for each room that keeps more than its chunks and its record say,
+// as after a raise by an older release.
+func recordOlderRaises(ctx context.Context, n *node.Node, inv inventory, policies map[series]policy) error {
+	now := millisOf(time.Now())
+	for f, batches := range inv {
+		isRaised := func(p policy) bool {
+			isSettled := !slices.ContainsFunc(p.record.Keeps, func(c dvrseries.KeepChange) bool { return millisOf(c.At) >= now })
+			return p.inRoom && isSettled && slices.ContainsFunc(batches, func(b batch) bool { return b.oldest.from < now && p.terms(b.oldest, now).keep < p.keep })
+		}
+		if !isRaised(policies[f.series]) {
+			continue
+		}
+		err := n.CatchUp(ctx)
+		if p := readPolicy(n.Registry, f.series); err == nil && isRaised(p) {
+			err = dvrseries.AddRaise(ctx, n.Registry, f.id(), dvrseries.KeepChange{At: now.time(), To: p.keep})
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -70,7 +94,9 @@ func updateRaiseNotes(present []raiseNote, policies map[series]policy, put, remo
 	}
 	var err error
 	for _, n := range present {
-		if _, hasChunks := policies[n.series]; !hasChunks || wanted[n.series].at > n.at {
+		p, hasChunks := policies[n.series]
+		last := wanted[n.series]
+		if isReplaced := last.at > n.at && (last.keep >= n.keep || p.record.HasForgotten(n.at.time())); isReplaced || !hasChunks {
 			err = errors.Join(err, remove(n))
 		}
 	}

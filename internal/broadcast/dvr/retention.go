@@ -70,17 +70,19 @@ func (r *retention) expire(ctx context.Context) error {
 	disk := r.deleter.disk
 	inv, err := r.inventory.verify(ctx)
 	notes, noteErr := disk.raiseNotes()
-	noteErr = errors.Join(noteErr, recoverRaises(ctx, r.node, notes))
+	if err := errors.Join(noteErr, recoverRaises(ctx, r.node, notes)); err != nil {
+		return err
+	}
 	policies, given := inv.policies(r.deleter.policy), r.deleter.byAge()
 	for s := range r.openBytes() {
 		policies[s] = r.deleter.policy(s)
 	}
-	if err = errors.Join(err, noteErr); err == nil {
-		err = updateRaiseNotes(notes, policies, disk.putRaiseNote, disk.removeRaiseNote)
+	if err == nil {
+		err = errors.Join(recordOlderRaises(ctx, r.node, inv, policies), updateRaiseNotes(notes, policies, disk.putRaiseNote, disk.removeRaiseNote))
 	}
 	r.orphans.update(onDisk, inv.usage(policies, given.now))
 	due := slices.DeleteFunc(slices.Collect(maps.Keys(inv)), func(f folder) bool { return !inv.isDue(f, policies[f.series], given) })
-	if noteErr != nil || len(due) > 0 && r.node.CatchUp(ctx) != nil {
+	if len(due) > 0 && r.node.CatchUp(ctx) != nil {
 		given.now = 0 // a node that is cut off may not know that a room keeps more now
 	}
 	for _, f := range due {

@@ -109,7 +109,8 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 	if err != nil {
 		remaining = policies
 	}
-	err = errors.Join(err, e.ownership.update(ctx, found, remaining), updateRaiseNotes(found.raises, remaining,
+	err = errors.Join(err, e.ownership.update(ctx, found, remaining), recordOlderRaises(ctx, e.node, found.chunks, policies))
+	err = errors.Join(err, updateRaiseNotes(found.raises, remaining,
 		func(n raiseNote) error {
 			return putText(ctx, e.store, e.ownership.dir, n.key(), "The room's keep was raised.\n")
 		},

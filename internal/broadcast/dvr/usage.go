@@ -73,6 +73,9 @@ func (u *seriesUsage) add(p policy, b batch, now millis) {
 	} else if keep > p.keep { // the room keeps less, although nobody has ordered that
 		split = min(max(millisOf(time.Now()).add(-seconds(p.keep)), from), to)
 	}
+	if b.oldest.last < p.doubted {
+		split = max(split, min(p.doubted, to))
+	}
 	orphaned := int64(float64(b.bytes) * (float64(split-from) / float64(max(to-from, 1))))
 	u.Orphans.add(Amount{orphaned, from.time(), split.time()})
 	u.Served.add(Amount{b.bytes - orphaned, split.time(), to.time()})
@@ -224,7 +227,7 @@ func (s *Service) Orphans(ctx context.Context, name string) (found FoundOrphans,
 		case !p.inRoom && part.Orphans.To.After(p.record.Deleted):
 			unknown[part.Started] = true
 			found.IsForeign = found.IsForeign || u.IsForeign && !p.isKnown() && i < len(u.inStore)
-		case p.inRoom && part.Keep > p.keep:
+		case p.inRoom && (part.Keep > p.keep || millisOf(part.Orphans.From) < p.doubted):
 			found.BeyondKeep = true
 		default:
 			continue

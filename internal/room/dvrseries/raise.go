@@ -18,22 +18,32 @@ func (r Record) LastRaise() (KeepChange, bool) {
 	return KeepChange{}, false
 }
 
+// HasForgotten reports whether the record is too full for a change at a time.
+func (r Record) HasForgotten(at time.Time) bool {
+	return len(r.Keeps) >= maxKeepChanges && at.Before(r.Keeps[0].At)
+}
+
+// DoubtsErasure reports whether the room's DVR.Erased may be no order. Releases of registry version 4
+// also set it when keep is raised, and an operator repeats a raise that a rollback has undone.
+func (r Record) DoubtsErasure(d *cluster.DVR) bool {
+	return d.Erased.After(r.Erased) && slices.ContainsFunc(r.Keeps, func(c KeepChange) bool { return c.Recovered })
+}
+
 // LacksRaise reports whether the record should have a raise of keep at a time, and does not.
 func (r Record) LacksRaise(at time.Time) bool {
-	isForgotten := len(r.Keeps) >= maxKeepChanges && at.Before(r.Keeps[0].At)
-	return !r.IsDeleted() && !isForgotten && time.Until(at) <= MaxClockSkew &&
+	return !r.IsDeleted() && !r.HasForgotten(at) && time.Until(at) <= MaxClockSkew &&
 		!slices.ContainsFunc(r.Keeps, func(c KeepChange) bool { return !c.Lowers() && c.At.UnixMilli() == at.UnixMilli() })
 }
 
-// RecoverRaise adds a raise of keep that the registry has lost. Its From is 0, so that it only protects
+// AddRaise adds a raise of keep that the registry lacks. Its From must be 0, so that it only protects
 // video, and hides none.
-func RecoverRaise(ctx context.Context, registry *cluster.Node, id ID, at time.Time, keep int) error {
+func AddRaise(ctx context.Context, registry *cluster.Node, id ID, raise KeepChange) error {
 	stored, _ := registry.Entry(Table, id.key())
 	r := decode(stored)
-	if !r.LacksRaise(at) {
+	if !r.LacksRaise(raise.At) {
 		return nil
 	}
-	r.Keeps = append(r.Keeps, KeepChange{At: at, To: keep})
+	r.Keeps = append(r.Keeps, raise)
 	slices.SortStableFunc(r.Keeps, func(a, b KeepChange) int { return a.At.Compare(b.At) })
 	e := r.entry(id, time.Now())
 	e.Revision = stored.Revision

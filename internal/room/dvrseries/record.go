@@ -52,7 +52,7 @@ type Record struct {
 
 	// These are the tombstones. Each has a time, because a restored registry may continue the series.
 	Deleted time.Time    `json:"deleted,omitzero"` // the series has ended, and the chunks that began before this are erased
-	Erased  time.Time    `json:"erased,omitzero"`  // as cluster.DVR.Erased, which the current series uses
+	Erased  time.Time    `json:"erased,omitzero"`  // as cluster.DVR.Erased, but certain to be an order
 	Keeps   []KeepChange `json:"keeps,omitempty"`  // the oldest first
 
 	// Adopted is the time before which its chunks were orphans, because a restore had lowered keep.
@@ -71,6 +71,8 @@ type KeepChange struct {
 	At   time.Time `json:"at"`
 	From int       `json:"from"`
 	To   int       `json:"to"`
+	// Recovered marks a raise that the registry had lost.
+	Recovered bool `json:"recovered,omitempty"`
 }
 
 // Lowers reports whether the change orders a deletion.

@@ -13,7 +13,7 @@ import (
 // Intent is what a change of a room means for its video, beyond what the settings show.
 type Intent struct {
 	Tenant      string    // of the author; "" for none
-	EraseBefore time.Time // the room's earlier series are erased up to it too
+	EraseBefore time.Time // all of the room's series are erased up to it
 	Adopt       []Earlier
 	// AdoptBeyondKeep counts what the room's keep has hidden so far as adopted.
 	AdoptBeyondKeep bool
@@ -33,7 +33,7 @@ type Write struct {
 }
 
 // Plan prepares the change of a room. before has revision 0 for a new room, and after is nil if the
-// room is deleted or has no dvr. The error is a problem.
+// room is deleted or has no dvr. An adoption may lower after.Erased. The error is a problem.
 func Plan(registry *cluster.Node, before cluster.Room, after *cluster.DVR, intent Intent) (*Write, error) {
 	w := &Write{registry: registry, before: before, intent: intent, now: time.Now().UTC(), records: map[ID]Record{}}
 	if before.DVR != nil {
@@ -89,25 +89,37 @@ func (w *Write) addTombstones(id ID, after *cluster.DVR) {
 		return
 	}
 	if w.intent.AdoptBeyondKeep {
-		r.Adopted = w.now.Add(-time.Duration(keep) * time.Second)
+		r.Adopted = later(r.Adopted, w.now.Add(-time.Duration(keep)*time.Second))
 	}
 	if w.intent.EraseBeyondKeep {
 		keep = MaxKeep
 	}
+	if id.IsCurrent(w.before) && r.DoubtsErasure(after) {
+		switch {
+		case w.intent.AdoptBeyondKeep:
+			r.Adopted, after.Erased = later(r.Adopted, after.Erased), r.Erased
+			w.records[id] = r
+		case w.intent.EraseBeyondKeep:
+			r.Erased = after.Erased
+			w.records[id] = r
+		}
+	}
 	if after.Keep != keep {
-		r.addKeepChange(KeepChange{w.now, keep, after.Keep})
+		r.addKeepChange(KeepChange{At: w.now, From: keep, To: after.Keep})
 		w.records[id] = r
 	}
-	if !id.IsCurrent(w.before) && w.intent.EraseBefore.After(r.Erased) {
+	if w.intent.EraseBefore.After(r.Erased) {
 		r.Erased = w.intent.EraseBefore.UTC()
 		w.records[id] = r
 	}
 }
 
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+
 // reopen lets a room serve what a series has stored after it was deleted.
 func (w *Write) reopen(id ID) {
 	if r := w.get(id); r.IsDeleted() {
-		w.records[id] = Record{Erased: slices.MaxFunc([]time.Time{r.Erased, r.Deleted}, time.Time.Compare)}
+		w.records[id] = Record{Erased: later(r.Erased, r.Deleted)}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
@@ -155,6 +156,59 @@ func TestRaiseOfKeepOutlastsTheRegistry(t *testing.T) {
 	t.Parallel()
 	for _, hasBackup := range []bool{false, true} {
 		sim.Run(t, func(t *testing.T) { loseARaise(newSite(t).start(t), hasBackup) })
+	}
+}
+
+// raiseAsBefore raises keep from a minute to an hour as releases of registry version 4 do.
+func (s *site) raiseAsBefore() {
+	room, _ := s.Node.Registry().Room("demo")
+	room.DVR.Keep, room.DVR.Erased = 3600, time.Now().Add(-time.Minute)
+	if _, err := s.Node.Registry().UpdateRoom(s.T.Context(), cluster.Request{}, room, room.Revision); err != nil {
+		s.T.Fatal(err)
+	}
+}
+
+func TestRaisesAroundRestores(t *testing.T) {
+	t.Parallel()
+	for name, accident := range map[string]func(s *site, backup string){
+		"by an older release": func(s *site, backup string) {
+			s.raiseAsBefore()
+			time.Sleep(2 * time.Minute)
+			s.restore(backup)
+		},
+		"a smaller one in between": func(s *site, backup string) {
+			for _, keep := range []string{"3600", "70"} {
+				s.Set(`{"dvr":{"keep":` + keep + `}}`)
+				time.Sleep(time.Minute)
+				s.restore(backup)
+				time.Sleep(time.Second)
+			}
+		},
+		"repeated during a rollback": func(s *site, backup string) {
+			s.Set(dvrRoom)
+			time.Sleep(2 * time.Minute)
+			dir := s.cfg.DVRDir
+			s.cfg.DVRDir = s.T.TempDir()
+			s.restore(backup)
+			s.raiseAsBefore()
+			s.stop()
+			s.cfg.DVRDir = dir
+			s.start(s.T)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				s := newSite(t).start(t)
+				s.create(briefRoom)
+				backup := s.backUp()
+				s.show(0)
+				accident(s, backup)
+				time.Sleep(time.Minute)
+				s.wantFrames(operator, "")
+				s.Call("", http.MethodPost, adoptPath, operator, "")
+				s.wantFrames(operator, "0-89")
+			})
+		})
 	}
 }
 
