@@ -79,7 +79,7 @@ func TestDeleteEndsRoomThatWasJustRegistered(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Service{node: r.node, sfu: r.sfu, reconciler: r}
-	if err := s.Delete(t.Context(), "demo", anyRevision{}); err != nil {
+	if err := s.Delete(t.Context(), Author{}, "demo", anyRevision{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Find("demo"); !errors.Is(err, sfu.ErrRoomNotFound) {
