@@ -53,7 +53,7 @@ func (s *Store) objects(ctx context.Context, prefix string) iter.Seq2[minio.Obje
 					if o.Err != nil && opts.StartAfter == start {
 						return classifyError(o.Err)
 					} else if o.Err != nil {
-						return nil //nolint:nilerr // it has made progress, so the next page gets attempts of its own
+						return nil // it has made progress, so the next page gets attempts of its own
 					}
 					if !yield(o, nil) {
 						break

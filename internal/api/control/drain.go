@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/base/eventstream"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/drain"
