@@ -69,7 +69,7 @@ var examples = map[string][]string{
 	"sluice rooms dvr": {
 		"sluice rooms dvr list show",
 		"sluice rooms dvr clip show --from 5m --to now -o goal.mp4",
-		"sluice rooms dvr erase show --to 2030-01-31T18:00:00Z",
+		"sluice rooms dvr erase show --to 7d",
 	},
 	"sluice rooms invite create": {
 		"sluice rooms invite create studio --name Press --grants subscribe --ttl 2d",

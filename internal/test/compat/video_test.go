@@ -67,6 +67,7 @@ func (s *storeContent) awaitRecovery(t *testing.T, base string) []byte {
 // TestStore starts a node on a release's bucket. DVR expires, so it is played with a stopped clock.
 // Recovery waits for timers, so it runs in virtual time.
 func TestStore(t *testing.T) {
+	testenv.Tool(t, "versitygw")
 	eachRelease(t, func(t *testing.T, release string) {
 		t.Helper()
 		want := readExpected(t, release)
