@@ -4,7 +4,9 @@ package recording_test
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -158,10 +160,25 @@ func TestE2EStoredRecordingOutlivesItsNode(t *testing.T) {
 	deleteOldest(fixture.RecordingClient{T: t, Node: fixture.Start(t, useStore, func(c *gateway.Config) { c.AuthTokenFile = keys }), Token: a.Token})
 }
 
+// seedRecent seeds a recording of n2 that has ended ten minutes ago. With only much older ones, a node
+// distrusts its clock for an hour.
+func seedRecent(t *testing.T, dir string, n int) string {
+	t.Helper()
+	id := fixture.SeedRecording(t, dir, "n2", n)
+	path := filepath.Join(dir, id, "recording.json")
+	manifest, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	recent := time.Now().Add(-10 * time.Minute).UTC().Format(time.RFC3339)
+	fixture.WriteFile(t, path, regexp.MustCompile(`2020-[^"]+`).ReplaceAllString(string(manifest), recent))
+	return id
+}
+
 func TestE2ERetentionCoversRemovedNode(t *testing.T) {
 	s3, useStore := withStore(t)
 	dir := t.TempDir()
-	kept := fixture.SeedRecording(t, dir, "n2", 0)
+	kept := seedRecent(t, dir, 0)
 	nodes := fixture.StartNodes(t, 2, useStore, func(c *gateway.Config) {
 		if c.Node == "n1" {
 			c.RecordKeep = time.Second
@@ -180,8 +197,8 @@ func TestE2ERetentionCoversRemovedNode(t *testing.T) {
 		return storetest.Pass
 	})
 	otherDir := t.TempDir()
-	expired := fixture.SeedRecording(t, otherDir, "n2", 1)
-	uploader := fixture.Start(t, useStore, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = otherDir, time.Hour })
+	expired := seedRecent(t, otherDir, 1)
+	uploader := fixture.Start(t, useStore, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = otherDir, time.Minute })
 	fixture.RecordingClient{T: t, Node: uploader, Token: ""}.Await("both are stored", allStored(2))
 	if err := errors.Join(uploader.Stop(), nodes[1].Stop()); err != nil {
 		t.Fatal(err)
