@@ -135,7 +135,7 @@ func (m *Manifest) setParts(parts []Part) {
 }
 
 func newestFirst(x, y Manifest) int {
-	return cmp.Or(y.Started.Compare(x.Started.Time), strings.Compare(x.ID, y.ID))
+	return cmp.Or(y.Started.Compare(x.Started.Time), y.Ended.Compare(x.Ended.Time), strings.Compare(x.ID, y.ID))
 }
 
 // Time is a time that is encoded in JSON as RFC 3339 in UTC, with milliseconds.
