@@ -27,7 +27,7 @@ const (
 	// MaxClockSkew is how far in the future an order may be dated before its clock counts as wrong.
 	MaxClockSkew = 10 * time.Second
 
-	// maxKeepChanges limits a record. The oldest change is forgotten first.
+	// maxKeepChanges limits a record. The oldest change is forgotten first, but not what it has erased.
 	maxKeepChanges = 16
 )
 
@@ -130,5 +130,11 @@ func (r *Record) correctClock(now time.Time) (changed bool) {
 
 func (r *Record) addKeepChange(c KeepChange) {
 	r.correctClock(c.At)
-	r.Keeps = append(r.Keeps[max(0, len(r.Keeps)-maxKeepChanges+1):], c)
+	r.Keeps = append(r.Keeps, c)
+	for len(r.Keeps) > maxKeepChanges {
+		if oldest := r.Keeps[0]; oldest.Lowers() {
+			r.Erased = later(r.Erased, oldest.At.Add(-time.Duration(oldest.To)*time.Second))
+		}
+		r.Keeps = r.Keeps[1:]
+	}
 }
