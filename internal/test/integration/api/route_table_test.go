@@ -55,7 +55,7 @@ var limitedGrants = map[string]auth.Grant{
 // spansRooms reports whether a route serves any caller that has the grant in some room.
 func spansRooms(route string) bool {
 	return strings.HasSuffix(route, " /v1/rooms") || strings.Contains(route, " /v1/revocations") || strings.Contains(route, " /v1/recordings") ||
-		strings.Contains(route, " /v1/analytics")
+		strings.Contains(route, " /v1/analytics") || strings.HasSuffix(route, " /v1/storage")
 }
 
 // TestRouteTable tries every route with every kind of JWT. A new route needs an entry
