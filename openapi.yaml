@@ -17,7 +17,7 @@ info:
     return 400. Besides `application/json`, a JSON body may be sent as `application/x-www-form-urlencoded` (`curl -d`), and under
     `/v1` also as `text/plain` or without a content type.
 
-    Every `DELETE` under `/v1`, and `POST /v1/rooms/{room}/end`, refuses a malformed query or a body with 400, and changes nothing.
+    Every `DELETE` under `/v1`, and `POST /v1/rooms/{room}/end`, refuses a malformed query, or a body that may be meant to limit it, with 400, and changes nothing.
     An empty body or `{}` is accepted.
   version: "1"
   license:

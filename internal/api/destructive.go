@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
@@ -16,7 +17,7 @@ func (r *Route) isDestructive() bool {
 	return r.Destructive || r.Method == http.MethodDelete && !strings.HasPrefix(r.Path, "/s/")
 }
 
-// checkDestructive refuses a malformed query, a time range or a body on a destructive route. The handler
+// checkDestructive refuses a malformed query, a time range or a narrowing body on a destructive route. The handler
 // would see none of them, and so delete more than the client meant.
 func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
 	if !route.isDestructive() {
@@ -26,7 +27,7 @@ func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
 	if err != nil {
 		return problem.Newf("query-malformed", "The query is malformed, so nothing was changed. Separate parameters with &, and escape semicolons and percent signs.")
 	}
-	for _, name := range []string{"from", "to", "before", "after"} {
+	for _, name := range rangeNames() {
 		if query.Has(name) && !route.ReadsRange {
 			return problem.Newf("query-malformed", "This request cannot be limited by %s, so nothing was changed. To erase old video, use DELETE /v1/rooms/{room}/dvr?to=TIME.", name)
 		}
@@ -35,10 +36,23 @@ func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
 	if err != nil {
 		return err
 	}
-	if !isEmptyBody(body) {
+	if mayNarrow(route, body) {
 		return problem.Newf("json-malformed", "This request takes no body, so nothing was changed. If it has parameters, put them in the query.")
 	}
 	return nil
+}
+
+func rangeNames() []string { return []string{"from", "to", "before", "after"} }
+
+// mayNarrow reports whether a body may be meant to limit a deletion. On the routes of stored video, any
+// may. Elsewhere, clients send the resource or a reason as a JSON object, which is harmless without a time.
+func mayNarrow(route *Route, body []byte) bool {
+	if isEmptyBody(body) {
+		return false
+	}
+	var fields map[string]json.RawMessage
+	isVideo := strings.Contains(route.Path, "/dvr") || strings.Contains(route.Path, "/recordings")
+	return isVideo || json.Unmarshal(body, &fields) != nil || slices.ContainsFunc(rangeNames(), func(name string) bool { return fields[name] != nil })
 }
 
 // isEmptyBody reports whether a body is one that HTTP libraries send in place of none.
