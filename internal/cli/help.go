@@ -69,7 +69,7 @@ func commandHelp(node *kong.Node) string {
 		flags = append(flags, flagRow(flag, flag.Help))
 	}
 	p.table("Flags", flags)
-	isServe := node.Parent != nil && node.Parent.DefaultCmd == node
+	isServe := node.Parent != nil && node.Parent.Parent == nil && node.Parent.DefaultCmd == node
 	switch {
 	case node.Parent == nil:
 		p.table("Common flags of serve", commonRows(node, commonSettings[:settingsOnFirstScreen]))
