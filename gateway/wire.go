@@ -142,7 +142,7 @@ func (g *Gateway) openRooms(context.Context) error {
 	}
 	g.composer = newComposer(cfg, g.memory, g.log)
 	archive.Rooms, archive.Composer, archive.Memory = g.sfu, g.composer, g.memory
-	archive.OriginalAudio = cfg.recordsOriginalAudio
+	archive.OriginalAudio, archive.Reserve = cfg.recordsOriginalAudio, g.recordingSpace.reserve
 	// The directory must exist to be locked. If it cannot be created, the first recording reports why.
 	_ = os.MkdirAll(archive.Dir, 0o700)
 	g.record, err = record.Open(record.Config{

@@ -26,13 +26,8 @@ func openDVR(g *Gateway) (_ feature, err error) {
 	}
 	// The directory must exist to be locked. If it cannot be created, the first chunk reports why.
 	_ = os.MkdirAll(cfg.Dir, 0o700)
-	if archive := g.record.Archive; diskspace.IsSameDisk(cfg.Dir, g.cfg.archive().Dir) {
-		cfg.Recordings = func() (int64, bool) {
-			if len(archive.Running("")) == 0 && archive.Pending() == 0 {
-				return 0, false
-			}
-			return archive.Space()
-		}
+	if diskspace.IsSameDisk(cfg.Dir, g.cfg.archive().Dir) {
+		cfg.Recordings = describeRecordings(g.record.Archive)
 	}
 	if g.cfg.DVRStore != "" {
 		bucket := g.cfg.dvrStore()
@@ -47,6 +42,7 @@ func openDVR(g *Gateway) (_ feature, err error) {
 		return feature{}, settingError("dvr-dir", err)
 	}
 	g.dvr = s
+	g.recordingSpace.dvr.Store(s)
 	warnings := func(r cluster.Room) []string {
 		list := s.Warnings(r)
 		if r.DVR != nil && !r.DVR.Viewers && !g.access.Enabled() {

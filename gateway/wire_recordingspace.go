@@ -4,13 +4,16 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/recording"
 )
 
-// recordingSpace tells the outboxes how much of their disk is left for running recordings.
+// recordingSpace connects the recordings with the outboxes and DVR, which may share their disk.
 type recordingSpace struct {
 	// archive is nil if it has another disk. The webhook outbox runs before it is set.
 	archive atomic.Pointer[recording.Archive]
+	// dvr is nil until it opens, which is after the archive.
+	dvr atomic.Pointer[dvr.Service]
 }
 
 func openRecordingSpace(g *Gateway) (feature, error) {
@@ -26,4 +29,32 @@ func (s *recordingSpace) left() (bytes int64, shared bool) {
 		return a.Space()
 	}
 	return 0, false
+}
+
+// reserve is a recording.Config.Reserve.
+func (s *recordingSpace) reserve() int64 {
+	if video := s.dvr.Load(); video != nil {
+		return video.Reserve()
+	}
+	return 0
+}
+
+// describeRecordings returns what DVR needs to know about an archive on its disk.
+func describeRecordings(archive *recording.Archive) *dvr.Recordings {
+	return &dvr.Recordings{
+		Left: func() (int64, bool) {
+			if len(archive.Running("")) == 0 && archive.Pending() == 0 {
+				return 0, false
+			}
+			return archive.Space()
+		},
+		Bytes: func() (total int64) {
+			for state, bytes := range archive.Stats().Bytes {
+				if state != recording.Stored {
+					total += bytes
+				}
+			}
+			return total
+		},
+	}
 }

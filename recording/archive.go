@@ -46,7 +46,7 @@ func Open(cfg Config) (*Archive, error) {
 		return nil, err
 	}
 	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), table: newEntryTable(cfg.Log), clock: clockguard.New(cfg.Log)}
-	a.space = &spaceGuard{dir: cfg.Dir, minFree: cfg.MinFree, log: cfg.Log, table: a.table, restartFree: make(map[string]int64)}
+	a.space = &spaceGuard{dir: cfg.Dir, minFree: cfg.MinFree, reserve: cfg.Reserve, log: cfg.Log, table: a.table, restartFree: make(map[string]int64)}
 	a.catalog = newCatalog(a)
 	if err := a.lock.Acquire(cfg.Dir, cfg.Log); err != nil {
 		return nil, fmt.Errorf("recording: %w", err)

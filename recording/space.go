@@ -12,6 +12,7 @@ import (
 type spaceGuard struct {
 	dir     string
 	minFree int64
+	reserve func() int64 // may be nil
 	log     *slog.Logger
 	table   *entryTable // its mutex also guards the fields below
 	// restartFree has the free bytes that a room needs to record again after stopOversized has
@@ -31,7 +32,13 @@ func (g *spaceGuard) beginCopy() {
 
 // startReserve returns the bytes that must be free for a recording to start. Without the
 // margin, it could be stopped right after it starts.
-func (g *spaceGuard) startReserve() int64 { return g.minFree + g.minFree/16 }
+func (g *spaceGuard) startReserve() int64 {
+	bytes := g.minFree + g.minFree/16
+	if g.reserve != nil {
+		bytes += g.reserve()
+	}
+	return bytes
+}
 
 // checkStartSpace returns ErrNoSpace if a recording cannot start.
 func (g *spaceGuard) checkStartSpace() error { return g.checkSpace(g.startReserve()) }

@@ -13,7 +13,6 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/base/clockguard"
 	"github.com/sluicemedia/sluice/internal/base/dirlock"
-	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/workset"
@@ -56,8 +55,8 @@ type Config struct {
 	Size    int64        // the most bytes in Dir; 0 for half of the space above MinFree
 	MinFree int64        // the bytes that stay free on its disk
 	Store   *store.Store // nil to keep the chunks in Dir; Run closes it
-	// Recordings, unless nil, is the space of the recordings on the disk of Dir.
-	Recordings diskspace.Shared
+	// Recordings is nil if they have another disk.
+	Recordings *Recordings
 	// OrphanFile, unless "", exists while the node knows of orphans, and has the name of a room on each line.
 	OrphanFile string
 	// RoomFile is likewise for the rooms with video in Dir, so that the node notices a missing volume.
@@ -249,6 +248,9 @@ func (s *Service) FinishUploads(ctx context.Context) {
 	}
 	s.withdraw(ctx)
 }
+
+// Reserve returns the free bytes that new recordings must leave on a shared disk. It does not block.
+func (s *Service) Reserve() int64 { return s.writers.space.reserve() }
 
 // Close unlocks the directory. Run must have returned.
 func (s *Service) Close() { s.lock.Release() }

@@ -13,24 +13,33 @@ const (
 	unknownDiskLimit = 10 << 30
 	// maxHeadroom is the most that is evicted ahead of a recording's need, in bytes.
 	maxHeadroom = 1 << 30
-	// floorShare is the divisor of the available space that recordings cannot take.
+	// floorShare is the divisor of the shared space that recordings cannot take.
 	floorShare = 10
+	// reserveShare is the divisor of the floor that a new recording must find free. It takes up to half of
+	// that, and the writers need a seventh of the floor.
+	reserveShare = 3
 )
+
+// Recordings describes the recordings on the disk of Config.Dir.
+type Recordings struct {
+	Left  diskspace.Shared
+	Bytes func() int64 // of all of them, running or not
+}
 
 // space limits the bytes of this node's chunks. It is safe for concurrent use.
 type space struct {
 	dir        string
 	size       int64 // the configured limit; 0 for the default
 	minFree    int64
-	recordings diskspace.Shared // nil if they have another disk
-	floor      int64            // belongs to retention; 0 while there is no recording
+	recordings *Recordings // nil if they have another disk
 
 	used     atomic.Int64  // as retention last counted, plus what was written since
 	limit    atomic.Int64  // as of the last call of measure
+	floor    atomic.Int64  // likewise
 	exceeded chan struct{} // wakes retention
 }
 
-func newSpace(dir string, size, minFree int64, recordings diskspace.Shared) *space {
+func newSpace(dir string, size, minFree int64, recordings *Recordings) *space {
 	s := &space{dir: dir, size: size, minFree: minFree, recordings: recordings, exceeded: make(chan struct{}, 1)}
 	s.limit.Store(math.MaxInt64) // until the chunks have been counted
 	return s
@@ -53,7 +62,7 @@ func (s *space) measure(used int64) (limit int64) {
 	default:
 		limit = min(s.size, available-available/8) // writers continue until retention has caught up
 	}
-	if known && available > 0 {
+	if known && available > 0 && s.recordings != nil {
 		limit = s.yield(limit, used, available)
 	}
 	s.used.Store(used)
@@ -62,32 +71,33 @@ func (s *space) measure(used int64) (limit int64) {
 }
 
 // yield returns a limit that leaves running recordings the space to grow and to be finished. It does not
-// fall below a floor, so that a forgotten recording cannot displace all video.
+// fall below a floor, so that neither a forgotten recording nor many short ones displace all video.
 func (s *space) yield(limit, used, available int64) int64 {
-	left, shared := s.leftForRecordings()
-	if !shared {
-		s.floor = 0
-		return limit
+	floor := (available + s.recordings.Bytes()) / floorShare
+	if s.size > 0 {
+		floor = min(floor, s.size)
 	}
-	s.floor = max(s.floor, min(limit, available/floorShare))
-	headroom := min(available/8, maxHeadroom)
-	return max(min(limit, used+left-headroom), min(s.floor, available-available/8))
+	s.floor.Store(floor)
+	if left, shared := s.recordings.Left(); shared {
+		limit = min(limit, used+left-min(available/8, maxHeadroom))
+	}
+	return max(limit, min(floor, available-available/8))
+}
+
+// reserve returns the free bytes without which the chunks would fall below the floor.
+func (s *space) reserve() int64 {
+	used := s.used.Load()
+	protected := min(used, s.floor.Load())
+	return max(0, protected/reserveShare-(used-protected))
 }
 
 // isNeededByRecording reports whether a recording may run out of space before the next regular sweep.
 func (s *space) isNeededByRecording() bool {
-	if s.used.Load() <= s.floor {
+	if s.recordings == nil || s.used.Load() <= s.floor.Load() {
 		return false
 	}
-	left, shared := s.leftForRecordings()
+	left, shared := s.recordings.Left()
 	return shared && left < maxHeadroom
-}
-
-func (s *space) leftForRecordings() (left int64, shared bool) {
-	if s.recordings == nil {
-		return 0, false
-	}
-	return s.recordings()
 }
 
 // maxChunk returns the size at which a chunk is closed. Only closed chunks can be deleted.

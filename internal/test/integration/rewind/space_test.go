@@ -59,6 +59,14 @@ func TestLargestTenantIsEvicted(t *testing.T) {
 	})
 }
 
+// newSiteOn starts a node whose recordings and DVR video share a disk.
+func newSiteOn(t *testing.T, disk string) *site {
+	t.Helper()
+	return newSite(t, fixture.WithRecording, func(c *gateway.Config) {
+		c.DVRDir, c.RecordDir, c.RecordMinFree, c.DVRSize = filepath.Join(disk, "dvr"), filepath.Join(disk, "recordings"), 2<<20, 1<<30
+	}).start(t)
+}
+
 // TestDVRYieldsToARecording records until the disk is full, with and without DVR video on it.
 func TestDVRYieldsToARecording(t *testing.T) {
 	t.Parallel()
@@ -66,9 +74,7 @@ func TestDVRYieldsToARecording(t *testing.T) {
 	record := func(stored time.Duration) (recorded, kept int64) {
 		disk := testenv.SmallDisk(t, "26m")
 		sim.Run(t, func(t *testing.T) {
-			s := newSite(t, fixture.WithRecording, func(c *gateway.Config) {
-				c.DVRDir, c.RecordDir, c.RecordMinFree, c.DVRSize = filepath.Join(disk, "dvr"), filepath.Join(disk, "recordings"), 2<<20, 1<<30
-			}).start(t)
+			s := newSiteOn(t, disk)
 			s.fill("demo", operator, stored)
 			fixture.HLSPublish(t, s.Node, "show", operator, heavyVideo())
 			s.Call("", http.MethodPost, "/v1/rooms/show/recordings", operator, "")
@@ -86,6 +92,26 @@ func TestDVRYieldsToARecording(t *testing.T) {
 	if beside, kept := record(58 * time.Second); beside < alone-space/10 || kept == 0 {
 		t.Errorf("got a recording of %d bytes beside %d of DVR, want the %d of an empty disk less DVR's floor", beside, kept, alone)
 	}
+}
+
+// TestRepeatedRecordingsLeaveTheFloor starts a new recording whenever the full disk has ended one.
+func TestRepeatedRecordingsLeaveTheFloor(t *testing.T) {
+	t.Parallel()
+	disk := testenv.SmallDisk(t, "18m")
+	sim.Run(t, func(t *testing.T) {
+		s := newSiteOn(t, disk)
+		s.fill("demo", operator, 4*time.Second) // less than a tenth of the space
+		before := fixture.DVRSpans(t, s.Node, fixture.BearerOf(operator)...)
+		fixture.HLSPublish(t, s.Node, "show", operator, heavyVideo())
+		for range 40 {
+			s.Node.DoJSON(t, http.MethodPost, "/v1/rooms/show/recordings", operator, "")
+			time.Sleep(2 * time.Second)
+		}
+		s.Call("disk-full", http.MethodPost, "/v1/rooms/show/recordings", operator, "")
+		if after := fixture.DVRSpans(t, s.Node, fixture.BearerOf(operator)...); !slices.Equal(after, before) {
+			t.Errorf("got the camera's spans %v, want %v", after, before)
+		}
+	})
 }
 
 func TestTombstonesCountInTheTenantsShare(t *testing.T) {
