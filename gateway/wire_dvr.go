@@ -41,7 +41,7 @@ func openDVR(g *Gateway) (_ feature, err error) {
 	if err != nil {
 		return feature{}, settingError("dvr-dir", err)
 	}
-	g.dvr = s
+	g.dvr, g.access.OnTenant = s, s.OnTenant
 	g.recordingSpace.dvr.Store(s)
 	warnings := func(r cluster.Room) []string {
 		list := s.Warnings(r)

@@ -146,9 +146,6 @@ type edit struct {
 // prepare validates the change and hashes its password.
 func (c Change) prepare(ctx context.Context) (e edit, err error) {
 	e.change = c
-	if c.DVR.Set {
-		e.video.Tenant = c.Author.Tenant
-	}
 	if err = c.validate(); err == nil && c.Password.Value != "" {
 		e.hash, err = auth.HashPassword(ctx, c.Password.Value)
 	}

@@ -13,7 +13,6 @@ import (
 type Author struct {
 	Identity string
 	Subnet   netip.Addr
-	Tenant   string // see access.Principal.TenantName
 }
 
 // Orphans is the stored video of a room's name that the room does not explain.

@@ -114,6 +114,7 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	h.Access.NoteTenant(r.Caller, roomName)
 	w.Header().Set("Location", h.BaseURL+"/v1/rooms/"+created.Name)
 	if replayed {
 		w.Header().Set("Idempotency-Replayed", "true")
@@ -126,7 +127,7 @@ func creatorOf(r *api.Request) room.Creator {
 }
 
 func authorOf(r *api.Request) room.Author {
-	return room.Author{Identity: r.Caller.Identity, Subnet: r.Subnet(), Tenant: r.Caller.TenantName()}
+	return room.Author{Identity: r.Caller.Identity, Subnet: r.Subnet()}
 }
 
 func (h *Rooms) get(w http.ResponseWriter, r *api.Request) error {
@@ -172,6 +173,7 @@ func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	h.Access.NoteTenant(r.Caller, r.Room()) // it may have turned dvr on
 	return h.write(w, r, http.StatusOK, updated)
 }
 

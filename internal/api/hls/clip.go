@@ -42,7 +42,7 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	tenant := dvrseries.Get(h.Live.Node.Registry, dvrseries.Current(p.room)).Tenant
+	tenant := dvrseries.TenantOf(h.Live.Node.Registry, p.room.Name)
 	place := &clipPlace{holder: p.meter.owner.Holder, room: p.room.Name, tenant: tenant, isLong: length > shortClip, cancel: cancel}
 	if err := h.clips.take(place); err != nil {
 		return err

@@ -27,7 +27,6 @@ type policy struct {
 	keep    int    // of the room of this name, in seconds; 0 if that has no dvr
 	inRoom  bool   // the room serves the series
 	adopted bool
-	tenant  string // "" if the room counts on its own
 }
 
 func (s series) id() dvrseries.ID { return dvrseries.ID{Room: s.room, Started: s.started} }
@@ -47,7 +46,7 @@ func policyIn(registry *cluster.Node, room cluster.Room, s series) policy {
 	}
 	p.keep = room.DVR.Keep
 	if s == seriesOf(room) {
-		p.inRoom, p.tenant = true, p.record.Tenant
+		p.inRoom = true
 		if p.record.DoubtsErasure(room.DVR) {
 			p.doubted = erasedBefore(room.DVR)
 		} else {
@@ -57,7 +56,7 @@ func policyIn(registry *cluster.Node, room cluster.Room, s series) policy {
 	}
 	current := dvrseries.Get(registry, dvrseries.Current(room))
 	if i := slices.IndexFunc(current.Earlier, func(e dvrseries.Earlier) bool { return e.Started == s.started }); i >= 0 {
-		p.inRoom, p.tenant, p.adopted = true, current.Tenant, current.Earlier[i].Adopted
+		p.inRoom, p.adopted = true, current.Earlier[i].Adopted
 	}
 	return p
 }

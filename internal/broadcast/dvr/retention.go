@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 )
 
 const (
@@ -113,7 +114,7 @@ func (r *retention) remove(p policy, c chunk, given circumstances) error {
 
 // enforceLimit evicts one chunk after another until all fit.
 func (r *retention) enforceLimit(ctx context.Context) error {
-	policies := map[series]policy{}
+	policies, tenants := map[series]policy{}, map[string]string{}
 	for ctx.Err() == nil {
 		held := r.openBytes() // before the folders are read, so that no chunk is missed as it is closed
 		inv, err := r.inventory.read(ctx)
@@ -131,10 +132,10 @@ func (r *retention) enforceLimit(ctx context.Context) error {
 		}
 		for s := range held {
 			if _, ok := policies[s]; !ok {
-				policies[s] = r.deleter.policy(s)
+				policies[s], tenants[s.room] = r.deleter.policy(s), dvrseries.TenantOf(r.node.Registry, s.room)
 			}
 		}
-		victims := selectVictims(held, policies)
+		victims := selectVictims(held, policies, tenants)
 		s, c, found := r.nextSurplus(inv, victims)
 		if !found {
 			for _, s := range victims {
@@ -168,14 +169,14 @@ func (r *retention) nextSurplus(inv inventory, victims []series) (s series, c ch
 
 // selectVictims returns the series of the largest room of the tenant that holds the most. A room
 // without a tenant counts as one, and so do the orphans of a name.
-func selectVictims(held map[series]int64, policies map[series]policy) []series {
+func selectVictims(held map[series]int64, policies map[series]policy, tenantOfRoom map[string]string) []series {
 	type holder struct {
 		tenant, room string
 		inRoom       bool
 	}
 	roomOf := func(s series) holder { return holder{room: s.room, inRoom: policies[s].inRoom} }
 	tenantOf := func(s series) holder {
-		if tenant := policies[s].tenant; tenant != "" {
+		if tenant := tenantOfRoom[s.room]; tenant != "" && policies[s].inRoom {
 			return holder{tenant: tenant}
 		}
 		return roomOf(s)

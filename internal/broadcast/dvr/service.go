@@ -73,6 +73,7 @@ type Service struct {
 	store      *store.Store
 	lock       *dirlock.Lock
 	keeper     *dvrseries.Keeper
+	tenants    *dvrseries.Tenants
 	deleter    *deleter
 	evictions  *evictions
 	writers    *writers
@@ -108,7 +109,8 @@ func New(cfg Config) (*Service, error) {
 	caches := cfg.Memory.Open(memory.Owner{Holder: fairshare.Holder{Credential: "\x00dvr"}}, memory.HLS)
 	s := &Service{
 		node: cfg.Node, store: cfg.Store, inUse: make(chan struct{}, 1), lock: lock, caches: caches,
-		keeper: dvrseries.NewKeeper(cfg.Node, clock, cfg.Log), deleter: newDeleter(registry, clock, disk, cfg.Store),
+		keeper: dvrseries.NewKeeper(cfg.Node, clock, cfg.Log), tenants: dvrseries.NewTenants(registry, cfg.Log),
+		deleter:   newDeleter(registry, clock, disk, cfg.Store),
 		evictions: &evictions{registry: registry, log: cfg.Log, unstored: workset.New(), reported: map[string]time.Time{}},
 		playlists: newCache[viewKey, *hls.Response](playlistCache, caches.Part(memory.HLS)),
 		timelines: newCache[viewKey, timeline](timelineCache, caches.Part(memory.HLS)), turn: make(semaphore, 1),
@@ -220,6 +222,7 @@ func (s *Service) Run(ctx context.Context) {
 			usingDisk.Go(func() { s.retention.run(ctx) })
 			usingDisk.Go(func() { s.announcer.run(ctx) })
 			running.Go(func() { s.keeper.Run(ctx) })
+			running.Go(func() { s.tenants.Run(ctx) })
 			running.Go(func() { s.evictions.run(ctx) })
 			if s.store != nil {
 				running.Go(func() { s.surveyor.run(ctx) })
@@ -322,6 +325,9 @@ func (s *Service) sweepSoon() {
 		signal(s.storeExpiry.wake)
 	}
 }
+
+// OnTenant is an access.Authority.OnTenant.
+func (s *Service) OnTenant(room, tenant string) { s.tenants.Note(room, tenant) }
 
 // OnRoomEvent receives an event of the SFU. It does not block.
 func (s *Service) OnRoomEvent(e sfu.Event) {

@@ -34,6 +34,7 @@ func (a *Authority) Authenticate(ctx context.Context, c Credentials) (Principal,
 func (a *Authority) Authorize(p Principal, room string, anyOf ...auth.Grant) error {
 	switch {
 	case slices.ContainsFunc(anyOf, func(g auth.Grant) bool { return p.Allows(room, g) }):
+		a.NoteTenant(p, room)
 		return nil
 	case a.revoked.covers(p.bearer(), room, time.Now()):
 		return errRevoked

@@ -101,15 +101,14 @@ func tenantOf(p Principal, room string) Scope {
 	return Scope{Rooms: append(slices.DeleteFunc(patterns, func(p auth.Pattern) bool { return p == AllRooms }), auth.Pattern(room))}
 }
 
-// TenantName returns a short name that is equal for all tokens that administer the same rooms. It
-// is "" for a token of all rooms, whose rooms each count on their own.
-func (p Principal) TenantName() string {
-	if p.AllowsEverywhere(auth.Admin) {
-		return ""
+// NoteTenant calls OnTenant if p administers the room, but not all rooms.
+func (a *Authority) NoteTenant(p Principal, room string) {
+	if a.OnTenant == nil || p.AllowsEverywhere(auth.Admin) || !p.Allows(room, auth.Admin) {
+		return
 	}
 	patterns := slices.Compact(slices.Sorted(slices.Values(p.Patterns(auth.Admin))))
 	sum := sha256.Sum256(fmt.Append(nil, patterns))
-	return hex.EncodeToString(sum[:8])
+	a.OnTenant(room, hex.EncodeToString(sum[:8]))
 }
 
 // exceeds reports whether the rooms of p hold more than quota bytes of a pool. s.mu is held.

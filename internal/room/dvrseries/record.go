@@ -58,8 +58,7 @@ type Record struct {
 	// Adopted is the time before which its chunks were orphans, because a restore had lowered keep.
 	Adopted time.Time `json:"adopted,omitzero"`
 
-	// Only the current series of a room has these.
-	Tenant  string    `json:"tenant,omitempty"` // see access.Principal.TenantName
+	// Only the current series of a room has earlier ones.
 	Earlier []Earlier `json:"earlier,omitempty"`
 }
 

@@ -12,7 +12,6 @@ import (
 
 // Intent is what a change of a room means for its video, beyond what the settings show.
 type Intent struct {
-	Tenant      string    // of the author; "" for none
 	EraseBefore time.Time // all of the room's series are erased up to it
 	Adopt       []Earlier
 	// AdoptBeyondKeep counts what the room's keep has hidden so far as adopted.
@@ -49,10 +48,6 @@ func Plan(registry *cluster.Node, before cluster.Room, after *cluster.DVR, inten
 		w.continueAs(id)
 	}
 	r := w.get(id)
-	if r.Tenant == "" && intent.Tenant != "" {
-		r.Tenant = intent.Tenant
-		w.records[id] = r
-	}
 	for _, orphan := range intent.Adopt {
 		if orphan.Started != id.Started && !slices.ContainsFunc(r.Earlier, func(e Earlier) bool { return e.Started == orphan.Started }) {
 			r.Earlier = append(r.Earlier, orphan)
@@ -127,7 +122,7 @@ func (w *Write) reopen(id ID) {
 func (w *Write) continueAs(next ID) {
 	id, erased := Current(w.before), w.before.DVR.Erased
 	old := w.get(id)
-	w.records[next] = Record{Tenant: old.Tenant, Earlier: append(old.Earlier, Earlier{Started: id.Started, Until: erased})}
+	w.records[next] = Record{Earlier: append(old.Earlier, Earlier{Started: id.Started, Until: erased})}
 	w.records[id] = Record{Erased: erased, Keeps: old.Keeps, Adopted: old.Adopted}
 }
 

@@ -27,6 +27,10 @@ func heavyVideo() *recordingtest.Sender {
 
 func (s *site) fill(room, token string, length time.Duration) {
 	s.Node.CreateRoom(s.T, token, strings.Replace(dvrRoom, "demo", room, 1))
+	s.publishHeavy(room, token, length)
+}
+
+func (s *site) publishHeavy(room, token string, length time.Duration) {
 	p := fixture.HLSPublish(s.T, s.Node, room, token, heavyVideo())
 	time.Sleep(length)
 	p.Close()
@@ -35,6 +39,12 @@ func (s *site) fill(room, token string, length time.Duration) {
 
 func TestLargestTenantIsEvicted(t *testing.T) {
 	t.Parallel()
+	t.Run("it creates the rooms", func(t *testing.T) { testLargestTenantIsEvicted(t, true) })
+	t.Run("it only publishes", func(t *testing.T) { testLargestTenantIsEvicted(t, false) })
+}
+
+func testLargestTenantIsEvicted(t *testing.T, tenantCreates bool) {
+	t.Helper()
 	sim.Run(t, func(t *testing.T) {
 		s := newSite(t, func(c *gateway.Config) { c.DVRSize = 8 << 20 }).start(t)
 		s.fill("demo", operator, 8*time.Second)
@@ -42,7 +52,12 @@ func TestLargestTenantIsEvicted(t *testing.T) {
 		var tenant string
 		for i := range 8 {
 			tenant = fixture.Mint(t, fixture.ClaimsWith(fmt.Sprint("user", i), "acme-*", auth.Admin, auth.Publish))
-			s.fill(fmt.Sprint("acme-", i), tenant, 3*time.Second)
+			room, creator, publisher := fmt.Sprint("acme-", i), tenant, operator
+			if !tenantCreates {
+				creator, publisher = operator, tenant
+			}
+			s.Node.CreateRoom(t, creator, strings.Replace(dvrRoom, "demo", room, 1))
+			s.publishHeavy(room, publisher, 3*time.Second)
 		}
 		if after := fixture.DVRSpans(t, s.Node, fixture.BearerOf(operator)...); !slices.Equal(after, before) {
 			t.Errorf("got the camera's spans %v, want %v", after, before)
