@@ -83,7 +83,7 @@ func (a *announcer) held(ctx context.Context) (holderRecord, error) {
 
 // withdraw tells the cluster that a stopping node has left everything in the store, if it has.
 func (s *Service) withdraw(ctx context.Context) {
-	if s.store == nil || s.Pending() > 0 {
+	if s.Pending() > 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, holderInterval)

@@ -87,18 +87,12 @@ func (o *ownership) update(ctx context.Context, found *survey, remaining map[ser
 func (o *ownership) mark(ctx context.Context, found *survey, role string, removeOthers bool) error {
 	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
-	if role != "" && o.id() == "" {
-		if _, err := o.registry.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: installationTable, Key: rand.Text()}); err != nil {
+	if role != "" && !slices.Contains(found.markers, marker{o.id(), role}) {
+		if err := o.put(ctx, role); err != nil {
 			return err
 		}
 	}
 	own := marker{o.id(), role}
-	if role != "" && !slices.Contains(found.markers, own) {
-		defer o.surveyor.latest.Store(nil)
-		if err := putText(ctx, o.store, o.dir, own.key(), "This Sluice installation stores DVR video here.\n"); err != nil {
-			return err
-		}
-	}
 	var err error
 	if e, ok := o.registry.Entry(installationTable, own.installation); ok && string(e.Value) != role {
 		e.Value = []byte(role)
@@ -111,6 +105,25 @@ func (o *ownership) mark(ctx context.Context, found *survey, role string, remove
 		}
 	}
 	return err
+}
+
+// markProvisionally marks this installation as a guest, unless a sweep has given it a role.
+func (o *ownership) markProvisionally(ctx context.Context) error {
+	if e, _ := o.registry.Entry(installationTable, o.id()); len(e.Value) > 0 {
+		return nil
+	}
+	return o.put(ctx, roleGuest)
+}
+
+// put uploads a marker of this installation.
+func (o *ownership) put(ctx context.Context, role string) error {
+	if o.id() == "" {
+		if _, err := o.registry.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: installationTable, Key: rand.Text()}); err != nil {
+			return err
+		}
+	}
+	defer o.surveyor.latest.Store(nil)
+	return putText(ctx, o.store, o.dir, marker{o.id(), role}.key(), "This Sluice installation stores DVR video here.\n")
 }
 
 // putText uploads a small object by way of a temporary file in dir.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/recording/store"
@@ -35,6 +36,16 @@ func parseRaiseNote(seriesName, name string) (n raiseNote, ok bool) {
 	n.series, ok = parseSeries(seriesName)
 	_, err := fmt.Sscanf(name, "%d_%d", &n.at, &n.keep)
 	return n, ok && err == nil && n.name() == name && n.keep > 0 && n.keep <= longestKeep
+}
+
+func raisesKeep(c cluster.Change) bool {
+	return c.Kind == cluster.RoomUpdated && c.Before != nil && c.Before.DVR != nil && c.Room.DVR != nil && c.Room.DVR.Keep > c.Before.DVR.Keep
+}
+
+// raiseNote returns the note that a series of a room should have.
+func (p policy) raiseNote() (raiseNote, bool) {
+	raise, ok := p.record.LastRaise()
+	return raiseNote{p.series, millisOf(raise.At), raise.To}, ok && p.inRoom
 }
 
 // recoverRaises puts the raises of some notes back into the registry. Only eviction may delete unless it succeeds.
@@ -81,13 +92,13 @@ func recordOlderRaises(ctx context.Context, n *node.Node, inv inventory, policie
 func updateRaiseNotes(present []raiseNote, policies map[series]policy, put, remove func(raiseNote) error) error {
 	wanted := map[series]raiseNote{}
 	for s, p := range policies {
-		raise, ok := p.record.LastRaise()
-		if !ok || !p.inRoom {
+		note, ok := p.raiseNote()
+		if !ok {
 			continue
 		}
-		wanted[s] = raiseNote{s, millisOf(raise.At), raise.To}
-		if !slices.Contains(present, wanted[s]) {
-			if err := put(wanted[s]); err != nil {
+		wanted[s] = note
+		if !slices.Contains(present, note) {
+			if err := put(note); err != nil {
 				return err
 			}
 		}

@@ -83,6 +83,7 @@ type Service struct {
 	// These are nil without a store.
 	uploader    *uploader
 	storeExpiry *storeExpiry
+	storeNotes  *storeNotes
 	surveyor    *surveyor
 	ownership   *ownership
 
@@ -162,8 +163,12 @@ func (s *Service) useStore(disk *disk, changed *workset.Set, log *slog.Logger) {
 	s.writers.onClose = s.uploader.request
 	s.surveyor = &surveyor{store: s.store, clock: s.deleter.clock, requests: make(chan surveyRequest)}
 	s.ownership = &ownership{registry: s.node.Registry, surveyor: s.surveyor, store: s.store, dir: disk.dir}
+	s.storeNotes = &storeNotes{
+		node: s.node, store: s.store, ownership: s.ownership, log: log,
+		raised: workset.New(), wake: make(chan struct{}, 1), turn: make(semaphore, 1),
+	}
 	s.storeExpiry = &storeExpiry{
-		node: s.node, store: s.store, surveyor: s.surveyor, ownership: s.ownership, deleter: s.deleter,
+		node: s.node, store: s.store, surveyor: s.surveyor, ownership: s.ownership, notes: s.storeNotes, deleter: s.deleter,
 		orphans: s.retention.orphans, log: log, wake: make(chan struct{}, 1),
 	}
 	s.retention.uploader, s.uploader.onUpload = s.uploader, s.storeExpiry.noteUpload
@@ -227,6 +232,7 @@ func (s *Service) Run(ctx context.Context) {
 			if s.store != nil {
 				running.Go(func() { s.surveyor.run(ctx) })
 				usingDisk.Go(func() { s.uploader.run(ctx) })
+				running.Go(func() { s.storeNotes.run(ctx) })
 				running.Go(func() { s.storeExpiry.run(ctx) })
 			}
 		case <-ticker.C:
@@ -246,9 +252,15 @@ func (s *Service) Flush() { s.writers.wait() }
 
 // FinishUploads gives the chunks that Flush has closed a few seconds to reach the store.
 func (s *Service) FinishUploads(ctx context.Context) {
-	if s.uploader != nil && s.writers.space.used.Load() > 0 {
-		s.uploader.finish(ctx)
+	if s.store == nil {
+		return
 	}
+	limited, cancel := context.WithTimeout(ctx, stopUploadTime)
+	defer cancel()
+	if s.writers.space.used.Load() > 0 {
+		s.uploader.finish(limited)
+	}
+	s.storeNotes.flush(limited)
 	s.withdraw(ctx)
 }
 
@@ -302,6 +314,9 @@ func (s *Service) Apply(c cluster.Change) {
 			if c.Room != nil && c.Room.DVR != nil && !c.Room.DVR.Erased.Equal(c.Before.DVR.Erased) {
 				s.sweepSoon()
 			}
+		}
+		if raisesKeep(c) && s.store != nil {
+			s.storeNotes.raised.Add(c.Room.Name)
 		}
 	case cluster.EntryPut:
 		if c.Entry.Table == dvrseries.Table {

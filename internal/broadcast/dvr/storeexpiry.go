@@ -33,6 +33,7 @@ type storeExpiry struct {
 	store     *store.Store
 	surveyor  *surveyor
 	ownership *ownership
+	notes     *storeNotes
 	deleter   *deleter
 	orphans   *orphanWatch
 	log       *slog.Logger
@@ -68,6 +69,7 @@ func (e *storeExpiry) run(ctx context.Context) {
 // noteUpload gets the prefix marked soon after its first chunk.
 func (e *storeExpiry) noteUpload() {
 	if !e.isMarked.Load() {
+		e.notes.noteUpload()
 		signal(e.wake)
 	}
 }
@@ -109,12 +111,7 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 	if err != nil {
 		remaining = policies
 	}
-	err = errors.Join(err, e.ownership.update(ctx, found, remaining), recordOlderRaises(ctx, e.node, found.chunks, policies))
-	err = errors.Join(err, updateRaiseNotes(found.raises, remaining,
-		func(n raiseNote) error {
-			return putText(ctx, e.store, e.ownership.dir, n.key(), "The room's keep was raised.\n")
-		},
-		func(n raiseNote) error { return e.store.Delete(ctx, n.key()) }))
+	err = errors.Join(err, recordOlderRaises(ctx, e.node, found.chunks, policies), e.notes.update(ctx, found, remaining))
 	e.isMarked.Store(anyPolicy(remaining, policy.isKnown))
 	if !e.wasForeign {
 		_, sweepErr := e.store.Sweep(ctx, staleUpload)

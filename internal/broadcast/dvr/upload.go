@@ -70,8 +70,6 @@ func (u *uploader) uploadedAt(s series, c chunk) (at time.Time, ok bool) {
 
 // finish waits for the pending uploads of a stopping node, and warns if some remain.
 func (u *uploader) finish(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, stopUploadTime)
-	defer cancel()
 	for u.isPending() {
 		if retry.Sleep(ctx, stopUploadPoll) != nil {
 			u.log.Warn("stopping with DVR video that is not in the store yet; keep this directory, and the next start uploads it", "dir", u.disk.dir)

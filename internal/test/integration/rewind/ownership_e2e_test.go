@@ -17,6 +17,27 @@ func TestE2ERaiseOfKeepOutlastsTheRegistry(t *testing.T) {
 	sim.Run(t, func(t *testing.T) { loseARaise(newSite(t, withStore).start(t), false) })
 }
 
+// TestE2EStoppingLeavesTheNotes stops before the first sweep that could write them.
+func TestE2EStoppingLeavesTheNotes(t *testing.T) {
+	s3, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t, withStore).start(t)
+		s.create(briefRoom)
+		backup := s.backUp()
+		s.publish(0)
+		time.Sleep(2 * time.Second) // for the last part
+		s.Set(dvrRoom)
+		s.cfg.DVRDir = t.TempDir()
+		s.restore(backup)
+		if s3.Objects("installations") == nil {
+			t.Error("the prefix has no marker")
+		}
+		time.Sleep(20 * time.Minute)
+		s.Call("", http.MethodPost, adoptPath, operator, "")
+		s.wantFrames(operator, "0-89")
+	})
+}
+
 func TestE2EMissingPrefixIsReported(t *testing.T) {
 	_, withStore := startStore(t)
 	sim.Run(t, func(t *testing.T) {
