@@ -103,7 +103,7 @@ func (r *retention) expire(ctx context.Context) error {
 // by its other reason in the store.
 func (r *retention) remove(p policy, c chunk, given circumstances) error {
 	if r.uploader != nil {
-		_, given.isCopied = r.uploader.uploadedAt(p.series, c)
+		_, given.isCopied = r.uploader.copyOf(p.series, c)
 	}
 	why, err := r.deleter.fromDisk(p, c, given)
 	if why == evicted {
@@ -155,7 +155,7 @@ func (r *retention) nextSurplus(inv inventory, victims []series) (s series, c ch
 	for f, batches := range inv {
 		for _, b := range batches {
 			if r.uploader != nil {
-				if _, isCopied := r.uploader.uploadedAt(f.series, b.oldest); isCopied {
+				if _, isCopied := r.uploader.copyOf(f.series, b.oldest); isCopied {
 					return f.series, b.oldest, true
 				}
 			}

@@ -153,7 +153,10 @@ func New(cfg Config) (*Service, error) {
 }
 
 func (s *Service) useStore(disk *disk, changed *workset.Set, log *slog.Logger) {
-	s.uploader = &uploader{disk: disk, store: s.store, deleter: s.deleter, log: log, wake: make(chan struct{}, 1), done: map[localChunk]time.Time{}}
+	s.uploader = &uploader{
+		disk: disk, store: s.store, deleter: s.deleter, log: log, started: millisOf(time.Now()),
+		wake: make(chan struct{}, 1), done: map[localChunk]storedCopy{},
+	}
 	s.uploader.onTrouble = func() {
 		for written := range s.writers.openBytes() {
 			changed.Add(written.room)

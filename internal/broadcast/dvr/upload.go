@@ -33,6 +33,7 @@ type uploader struct {
 	store     *store.Store
 	deleter   *deleter
 	log       *slog.Logger
+	started   millis
 	onTrouble func() // the result of isTroubled has changed
 	onUpload  func() // a chunk is in the store
 
@@ -41,7 +42,13 @@ type uploader struct {
 	troubled         atomic.Bool
 
 	mu   sync.Mutex // guards done
-	done map[localChunk]time.Time
+	done map[localChunk]storedCopy
+}
+
+// storedCopy describes the copy in the store of a chunk that is still on the disk.
+type storedCopy struct {
+	uploaded time.Time // zero if an earlier run has uploaded it
+	verified time.Time
 }
 
 type localChunk struct {
@@ -60,12 +67,11 @@ func (u *uploader) isPending() bool { return u.uploaded.Load() != u.closed.Load(
 
 func (u *uploader) isTroubled() bool { return u.troubled.Load() }
 
-// uploadedAt returns when a chunk that is still on the disk was uploaded.
-func (u *uploader) uploadedAt(s series, c chunk) (at time.Time, ok bool) {
+func (u *uploader) copyOf(s series, c chunk) (stored storedCopy, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	at, ok = u.done[localChunk{s, c.chunkID}]
-	return at, ok
+	stored, ok = u.done[localChunk{s, c.chunkID}]
+	return stored, ok
 }
 
 // finish waits for the pending uploads of a stopping node, and warns if some remain.
@@ -118,8 +124,8 @@ func (u *uploader) uploadAll(ctx context.Context) error {
 		list, listErr := u.disk.list(ctx, f)
 		err = errors.Join(err, listErr)
 		for _, c := range list {
-			if at, ok := u.uploadedAt(f.series, c); ok {
-				if start.Sub(at) >= localCopyTime {
+			if stored, ok := u.copyOf(f.series, c); ok {
+				if start.Sub(stored.verified) >= localCopyTime {
 					_, removeErr := u.deleter.fromDisk(policy{series: f.series}, c, circumstances{isCopied: true})
 					err = errors.Join(err, removeErr)
 				}
@@ -139,8 +145,8 @@ func (u *uploader) uploadAll(ctx context.Context) error {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for c, at := range u.done {
-		if start.Sub(at) >= localCopyTime {
+	for c, stored := range u.done {
+		if start.Sub(stored.verified) >= localCopyTime {
 			delete(u.done, c)
 		}
 	}
@@ -157,6 +163,7 @@ func (u *uploader) upload(ctx context.Context, f folder, c chunk) (err error) {
 	defer func() {
 		err = errors.Join(err, u.deleter.fromStore(ctx, u.deleter.policy(f.series), c, circumstances{}))
 	}()
+	wasStored := c.last < u.started && u.isStored(ctx, f, c)
 	for _, file := range []string{c.mediaName(), c.name()} {
 		upload := store.Upload{Key: storeKey(f, file), File: u.disk.path(f, file), Trouble: func(err error, _ time.Duration) { u.setTrouble(err) }}
 		if _, err := u.store.Put(ctx, upload); errors.Is(err, fs.ErrNotExist) {
@@ -168,10 +175,21 @@ func (u *uploader) upload(ctx context.Context, f folder, c chunk) (err error) {
 	}
 	u.setTrouble(nil)
 	u.onUpload()
+	stored := storedCopy{verified: time.Now()}
+	if !wasStored {
+		stored.uploaded = stored.verified
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.done[localChunk{f.series, c.chunkID}] = time.Now()
+	u.done[localChunk{f.series, c.chunkID}] = stored
 	return nil
+}
+
+func (u *uploader) isStored(ctx context.Context, f folder, c chunk) bool {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	index, err := u.store.Open(ctx, storeKey(f, c.name()))
+	return err == nil && index.Close() == nil
 }
 
 func (u *uploader) setTrouble(err error) {

@@ -185,7 +185,7 @@ func (s *Service) report(ctx context.Context, listed millis) (r nodeReport, err 
 			return r, err
 		}
 		for _, c := range list {
-			if at, ok := s.uploader.uploadedAt(f.series, c); !ok || millisOf(at) >= listed {
+			if stored, ok := s.uploader.copyOf(f.series, c); !ok || listed == 0 || millisOf(stored.uploaded) >= listed {
 				inv.add(f.series, c)
 			}
 		}

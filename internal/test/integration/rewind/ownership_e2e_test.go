@@ -126,3 +126,21 @@ func TestE2EStoppingUploadsOrWarns(t *testing.T) {
 		s.wantLog("WARN", "not in the store yet")
 	})
 }
+
+func TestE2EUploadedChunkCountsOnceAfterARestart(t *testing.T) {
+	_, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t, withStore).start(t)
+		s.create(dvrRoom)
+		s.show(0)
+		time.Sleep(time.Minute)
+		want := s.storage(operator).Items
+		s.stop()
+		s.wantOnDisk("0-89")
+		s.start(t)
+		time.Sleep(time.Second)
+		if got := s.storage(operator).Items; !slices.Equal(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
