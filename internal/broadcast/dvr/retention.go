@@ -63,7 +63,9 @@ func (r *retention) run(ctx context.Context) {
 }
 
 func (r *retention) sweep(ctx context.Context) error {
-	return errors.Join(r.expire(ctx), r.enforceLimit(ctx))
+	err := errors.Join(r.expire(ctx), r.enforceLimit(ctx))
+	r.orphans.share(ctx, onDisk)
+	return err
 }
 
 // expire deletes what has expired or was erased, and reports the orphans.

@@ -123,8 +123,10 @@ func New(cfg Config) (*Service, error) {
 	}
 	s.retention = &retention{
 		inventory: &diskInventory{disk: disk, clock: clock, rooms: roomList{path: cfg.RoomFile}, turn: make(semaphore, 1)},
-		orphans:   &orphanWatch{log: cfg.Log, file: roomList{path: cfg.OrphanFile}, bytes: map[location]map[string]int64{}},
-		space:     s.writers.space, deleter: s.deleter, log: cfg.Log, node: cfg.Node,
+		orphans: &orphanWatch{
+			node: cfg.Node, hasStore: cfg.Store != nil, log: cfg.Log, file: roomList{path: cfg.OrphanFile}, bytes: map[location]map[string]int64{},
+		},
+		space: s.writers.space, deleter: s.deleter, log: cfg.Log, node: cfg.Node,
 		openBytes: s.writers.openBytes, closeOpen: s.writers.closeOpen, onEvicted: s.noteEviction, wake: make(chan struct{}, 1),
 	}
 	if cfg.Store != nil {

@@ -88,6 +88,7 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 	}
 	policies, isOwner, byAge := found.chunks.policies(e.deleter.policy), e.ownership.isSoleOwner(found), e.deleter.byAge()
 	e.report(found, policies)
+	e.orphans.share(ctx, inStore)
 	given := func(p policy) circumstances {
 		if p.isKnown() || isOwner {
 			return byAge

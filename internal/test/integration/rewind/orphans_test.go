@@ -91,6 +91,34 @@ func TestAdoptionAfterALostRegistry(t *testing.T) {
 	})
 }
 
+func TestEveryNodeWarnsOfOrphans(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 3, fixture.WithDVR)
+		nodes[0].CreateRoom(t, "", dvrRoom)
+		p := publishFor(t, nodes[1], "demo", 0, 3*time.Second)
+		p.Wait()
+		p.Close()
+		time.Sleep(35 * time.Second)
+		room, _ := nodes[0].Registry().Room("demo")
+		room.DVR.Started = time.Now() // as in another registry
+		if _, err := nodes[0].Registry().UpdateRoom(t.Context(), cluster.Request{}, room, room.Revision); err != nil {
+			t.Fatal(err)
+		}
+		wantWarning := func(want bool) {
+			time.Sleep(11 * time.Second)
+			for _, n := range nodes {
+				if body := fixture.HLSGet(t, n, "", "/v1/rooms").Body; strings.Contains(body, "dvr adopt demo") != want {
+					t.Errorf("%s: got %s, want warning=%t", n.Name(), body, want)
+				}
+			}
+		}
+		wantWarning(true)
+		fixture.Room{T: t, Node: nodes[0]}.Call("", http.MethodPost, adoptPath, "", "")
+		wantWarning(false)
+	})
+}
+
 func TestOrdersReachAdoptedVideo(t *testing.T) {
 	t.Parallel()
 	for order, give := range map[string]func(*site){
