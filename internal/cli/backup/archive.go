@@ -7,6 +7,7 @@ package backup
 
 import (
 	"archive/tar"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -50,6 +51,8 @@ type manifest struct {
 	Format  int       `json:"format"`
 	Created time.Time `json:"created"`
 	Moves   []Move    `json:"moves,omitempty"`
+	// Files has the names of the node's files, so that a repacked archive cannot lack one unnoticed.
+	Files []string `json:"files,omitempty"`
 }
 
 // Move is a path outside the node's directory that a restore replaces with one inside it.
@@ -123,10 +126,11 @@ func unpack(ctx context.Context, r io.Reader, dir string) (manifest, error) {
 		return m, err
 	}
 	var used quota
+	unpacked := map[string]bool{}
 	for ctx.Err() == nil {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			return m, verifyEnd(compressed)
+			return m, cmp.Or(verifyEnd(compressed), m.checkComplete(unpacked))
 		}
 		if err != nil {
 			return m, asDamage(err)
@@ -142,8 +146,18 @@ func unpack(ctx context.Context, r io.Reader, dir string) (manifest, error) {
 		if err := createFile(filepath.Join(dir, name), archive); err != nil {
 			return m, asDamage(err)
 		}
+		unpacked[header.Name] = true
 	}
 	return m, ctx.Err()
+}
+
+func (m manifest) checkComplete(unpacked map[string]bool) error {
+	for _, name := range m.Files {
+		if !unpacked[name] {
+			return fmt.Errorf("%w: it lacks %.200q", errDamaged, name)
+		}
+	}
+	return nil
 }
 
 func readManifest(archive *tar.Reader) (m manifest, err error) {

@@ -64,6 +64,7 @@ func TestRestoreRefusesBadArchives(t *testing.T) {
 		{"not a regular file", archiveOf(t, first, entry{Header: tar.Header{Name: "node", Typeflag: tar.TypeSymlink, Linkname: parent}})},
 		{"outside the directory", archiveOf(t, first, regular("node/sluice.yaml", fmt.Sprintf("data: %q", outside)))},
 		{"unknown setting", archiveOf(t, first, regular("node/sluice.yaml", "future: 1"))},
+		{`lacks "node/keys.txt"`, archiveOf(t, regular(manifestName, `{"format":1,"files":["node/sluice.yaml","node/keys.txt"]}`), config)},
 		{"damaged", archiveOf(t, first, config, config)},
 		{"damaged", archiveOf(t, first, config)},
 		{"damaged", archiveOf(t, first, config, regular(registryName, "text"))},

@@ -38,7 +38,11 @@ func Create(ctx context.Context, cfg *gateway.Config, work string) (path string,
 	}
 	manifestFile, registryFile := file{manifestName, filepath.Join(work, manifestName)}, file{registryName, filepath.Join(work, registryName)}
 	err = atomicfile.Write(manifestFile.source, func(w io.Writer) error {
-		return json.NewEncoder(w).Encode(manifest{format, time.Now().UTC(), l.moves})
+		m := manifest{Format: format, Created: time.Now().UTC(), Moves: l.moves}
+		for _, f := range l.files {
+			m.Files = append(m.Files, filepath.ToSlash(f.name))
+		}
+		return json.NewEncoder(w).Encode(m)
 	})
 	if err != nil {
 		return "", nil, err
