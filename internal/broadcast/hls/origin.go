@@ -53,6 +53,7 @@ type stream struct {
 	room     string
 	created  int64 // as in Request
 	audience audience
+	began    clockReading
 	outdated atomic.Pointer[time.Time] // since when its audience has changed, or may have; nil if it has not
 	sinks    atomic.Int32              // its packagers that are being stored
 	revision atomic.Uint64             // the latest of the room that its audience was checked with
@@ -198,7 +199,7 @@ func (o *origin) streamFor(r Request, a audience) (*stream, error) {
 	}
 	st := o.streams[r.room]
 	if st == nil {
-		st = &stream{room: r.room, created: r.created, audience: a, used: time.Now()}
+		st = &stream{room: r.room, created: r.created, audience: a, began: readClocks(), used: time.Now()}
 		st.revision.Store(r.revision)
 		o.streams[r.room] = st
 	} else if r.IsPlaylist() { // requests for media are not authorized
@@ -362,13 +363,13 @@ func (o *origin) isWanted(st *stream) bool {
 		storageOf(room) == st.audience.storage && !st.isOutdated()
 }
 
-// sweep removes the streams that are idle or unwanted, or that a new owner has not fetched.
+// sweep removes the streams that are idle, unwanted or misdated, or that a new owner has not fetched.
 func (o *origin) sweep(now time.Time) {
 	for _, st := range o.list() {
 		o.mu.Lock()
 		idle := now.Sub(st.used) >= idleTimeout && st.sinks.Load() == 0
 		o.mu.Unlock()
-		if idle || !o.isWanted(st) || o.isAbandoned(st, now) {
+		if idle || !o.isWanted(st) || st.isMisdated() || o.isAbandoned(st, now) {
 			o.remove(st)
 		} else if st.mu.TryLock() { // a handover must not delay the other rooms
 			o.retire(st)
