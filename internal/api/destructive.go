@@ -51,8 +51,7 @@ func mayNarrow(route *Route, body []byte) bool {
 		return false
 	}
 	var fields map[string]json.RawMessage
-	isVideo := strings.Contains(route.Path, "/dvr") || strings.Contains(route.Path, "/recordings")
-	return isVideo || json.Unmarshal(body, &fields) != nil || slices.ContainsFunc(rangeNames(), func(name string) bool { return fields[name] != nil })
+	return route.DeletesVideo || json.Unmarshal(body, &fields) != nil || slices.ContainsFunc(rangeNames(), func(name string) bool { return fields[name] != nil })
 }
 
 // isEmptyBody reports whether a body is one that HTTP libraries send in place of none.

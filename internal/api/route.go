@@ -45,6 +45,8 @@ type Route struct {
 	Destructive bool
 	// ReadsRange marks a destructive route whose handler checks the times in the query itself.
 	ReadsRange bool
+	// DeletesVideo marks a destructive route of stored video, which refuses every field in a body.
+	DeletesVideo bool
 }
 
 // Media types for Route.Accepts.

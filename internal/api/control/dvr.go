@@ -19,7 +19,10 @@ type DVR struct {
 
 // Routes returns the route of the erasure. The room's owner serves it, because its clock dates the media.
 func (h *DVR) Routes() []api.Route {
-	return []api.Route{{Method: "DELETE", Path: "/v1/rooms/:room/dvr", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Record), Handler: h.erase, ReadsRange: true}}
+	return []api.Route{{
+		Method: "DELETE", Path: "/v1/rooms/:room/dvr", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Record), Handler: h.erase,
+		ReadsRange: true, DeletesVideo: true,
+	}}
 }
 
 func (h *DVR) erase(w http.ResponseWriter, r *api.Request) error {
