@@ -49,7 +49,8 @@ type registry struct {
 // roomSettings is zero for a room without DVR.
 type roomSettings struct {
 	keep   time.Duration
-	series []int // the room's own, and then the adopted ones
+	series []int     // the one that is written, and then the earlier and adopted ones
+	erased time.Time // the latest time that an erasure of the first has named
 }
 
 func newRegistry() registry {
@@ -104,6 +105,10 @@ func (m *model) orphans(room string) frameSet {
 
 // add records the frames that were sent to a room at some times.
 func (m *model) add(room string, times []time.Time) {
+	if settings := m.rooms[room]; settings.erased.After(times[0]) { // the clock has gone back since
+		m.lastSeries++
+		m.rooms[room] = roomSettings{keep: settings.keep, series: append([]int{m.lastSeries}, settings.series...)}
+	}
 	series, keep := m.rooms[room].series[0], m.rooms[room].keep
 	if earlier := m.framesOf(room); len(earlier) > 0 {
 		if last := earlier[len(earlier)-1]; last.series == series && times[0].Sub(last.sent).Abs() < chunkMargin {
@@ -155,9 +160,18 @@ func (m *model) turnOff(room string) {
 	m.rooms[room] = roomSettings{}
 }
 
-// erase orders a room's video before a time away. What is less than margin older may share a chunk
-// with something that stays.
+// erase is orderBefore for a request that names the time.
 func (m *model) erase(room string, before time.Time, margin time.Duration) {
+	if settings := m.rooms[room]; before.After(settings.erased) {
+		settings.erased = before
+		m.rooms[room] = settings
+	}
+	m.orderBefore(room, before, margin)
+}
+
+// orderBefore orders a room's video before a time away. What is less than margin older may share a chunk
+// with something that stays.
+func (m *model) orderBefore(room string, before time.Time, margin time.Duration) {
 	for _, f := range m.framesOf(room) {
 		switch {
 		case !m.belongs(f):
@@ -178,7 +192,7 @@ func (m *model) setKeep(room string, keep, clockError time.Duration) {
 		m.lastSeries++
 		settings.series = []int{m.lastSeries}
 	case keep < settings.keep:
-		m.erase(room, now.Add(-keep-max(clockError, 0)), gracePeriod+chunkMargin)
+		m.orderBefore(room, now.Add(-keep-max(clockError, 0)), gracePeriod+chunkMargin)
 		for _, f := range m.framesOf(room) {
 			if m.belongs(f) {
 				f.keep = min(f.keep, keep)
