@@ -17,9 +17,10 @@ import (
 // and the log entry, so all nodes reach the same state.
 type txn struct {
 	tx           *bbolt.Tx
-	index        uint64 // of the log entry being applied
-	now          int64  // log clock in Unix nanoseconds; never decreases
-	nextExpiry   int64  // earliest possible expiry in Unix nanoseconds; 0 if unknown
+	index        uint64    // of the log entry being applied
+	now          int64     // log clock in Unix nanoseconds; only resetClock lowers it
+	appended     time.Time // of the log entry, by the clock of its leader
+	nextExpiry   int64     // earliest possible expiry in Unix nanoseconds; 0 if unknown
 	changes      []Change
 	listsChanged bool              // keys, members or the schema have changed
 	members      map[string]Member // cache for this transaction
@@ -57,6 +58,7 @@ type requestRecord struct {
 }
 
 func (t *txn) apply(l *raft.Log) result {
+	t.appended = l.AppendedAt
 	if !l.AppendedAt.IsZero() {
 		t.now = max(t.now, l.AppendedAt.UnixNano())
 	}
@@ -98,6 +100,8 @@ func (t *txn) run(c command) result {
 		return dispatch(c, t.deleteRoom)
 	case createRoomV5, updateRoomV5, deleteRoomV5:
 		return dispatch(c, func(b roomChangeBody) result { return t.changeRoom(c.kind, b) })
+	case resetClock:
+		return t.resetClock()
 	case revoke:
 		return dispatch(c, t.revoke)
 	case unrevoke:

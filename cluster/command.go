@@ -41,8 +41,9 @@ const (
 	createRoomV5
 	updateRoomV5
 	deleteRoomV5
+	resetClock
 
-	lastKind = deleteRoomV5
+	lastKind = resetClock
 )
 
 // Command versions. Version 1 added removeNode.
@@ -50,7 +51,7 @@ const (
 	tableVersion   = 2 // added entries, and the room fields of Room.hasV2Fields
 	itemVersion    = 3 // added items, and the room fields of Room.hasV3Fields
 	creatorVersion = 4 // added Item.Version, shareTable, and the room fields of Room.hasV4Fields
-	changeVersion  = 5 // added Node.ChangeRoom
+	changeVersion  = 5 // added Node.ChangeRoom and resetClock
 	commandVersion = changeVersion
 )
 

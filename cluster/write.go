@@ -102,6 +102,9 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+	if k != resetClock {
+		n.correctClock(ctx)
+	}
 	res, err := n.submit(ctx, data, k, req, body)
 	n.writes.observe(time.Since(start), err)
 	if err != nil {

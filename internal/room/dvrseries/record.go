@@ -17,7 +17,7 @@ import (
 
 const (
 	// Table holds the records. Their keys and JSON are a stored format. They have no Entry.Expires,
-	// because the registry's clock stays ahead for good once a leader's clock was.
+	// because a leader whose clock is ahead would remove them at once.
 	Table = "dvr-series"
 
 	// MaxKeep is the most that a room keeps, in seconds.

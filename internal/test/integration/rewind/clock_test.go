@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
@@ -53,5 +54,22 @@ func TestErasureUnderAWrongClockSparesLaterVideo(t *testing.T) {
 		s.show(1000)
 		s.wantFrames(operator, "1000-1089")
 		s.wantOnDisk("1000-1089")
+	})
+}
+
+// TestRegistryFollowsACorrectedClock stores an entry that expires, as those that name a node's video do.
+func TestRegistryFollowsACorrectedClock(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.runAt(t, year, func() { s.create(dvrRoom) })
+	s.runAt(t, 0, func() {
+		entry := cluster.Entry{Table: "table", Key: "key", Expires: time.Now().Add(time.Hour)}
+		if _, err := s.Node.Registry().PutEntry(s.T.Context(), cluster.Request{}, entry); err != nil {
+			s.T.Fatal(err)
+		}
+		s.Set(`{"title":"The next write removes what has expired"}`)
+		if _, ok := s.Node.Registry().Entry(entry.Table, entry.Key); !ok {
+			s.T.Error("the entry is gone an hour before it expires")
+		}
 	})
 }

@@ -24,8 +24,7 @@ func TestE2EStoppingLeavesTheNotes(t *testing.T) {
 		s := newSite(t, withStore).start(t)
 		s.create(briefRoom)
 		backup := s.backUp()
-		s.publish(0)
-		time.Sleep(2 * time.Second) // for the last part
+		s.show(0)
 		s.Set(dvrRoom)
 		s.cfg.DVRDir = t.TempDir()
 		s.restore(backup)
