@@ -27,8 +27,8 @@ type Config struct {
 	Composer Composer
 	// Memory is set by the node. Its type is internal, so other programs leave it nil.
 	Memory *memory.Ledger
-	// Reserve returns the bytes beyond MinFree that must be free for a recording to start. It may be
-	// nil, and must not block.
+	// Reserve returns the bytes beyond MinFree that recordings must leave free. It may be nil, and
+	// must not block.
 	Reserve func() int64
 
 	// OnChange is called when a recording changes state, and must not block. After a

@@ -22,9 +22,18 @@ type spaceGuard struct {
 	freeBeforeCopy int64
 }
 
+// free returns the free bytes of the disk that are not reserved for others.
+func (g *spaceGuard) free() (bytes int64, known bool) {
+	bytes, known = diskspace.Free(g.dir)
+	if g.reserve != nil {
+		bytes -= g.reserve()
+	}
+	return bytes, known
+}
+
 // beginCopy must be called before a jobFinish writes anything.
 func (g *spaceGuard) beginCopy() {
-	free, _ := diskspace.Free(g.dir)
+	free, _ := g.free()
 	g.table.mu.Lock()
 	defer g.table.mu.Unlock()
 	g.freeBeforeCopy = free
@@ -32,20 +41,14 @@ func (g *spaceGuard) beginCopy() {
 
 // startReserve returns the bytes that must be free for a recording to start. Without the
 // margin, it could be stopped right after it starts.
-func (g *spaceGuard) startReserve() int64 {
-	bytes := g.minFree + g.minFree/16
-	if g.reserve != nil {
-		bytes += g.reserve()
-	}
-	return bytes
-}
+func (g *spaceGuard) startReserve() int64 { return g.minFree + g.minFree/16 }
 
 // checkStartSpace returns ErrNoSpace if a recording cannot start.
 func (g *spaceGuard) checkStartSpace() error { return g.checkSpace(g.startReserve()) }
 
 // checkRestartSpace returns ErrNoSpace if an entry's room has less than its restartFree.
 func (g *spaceGuard) checkRestartSpace(e *entry) error {
-	free, known := diskspace.Free(g.dir)
+	free, known := g.free()
 	g.table.mu.Lock()
 	defer g.table.mu.Unlock()
 	if known && free < g.restartFree[e.Room] {
@@ -67,7 +70,7 @@ func (g *spaceGuard) checkSpace(want int64) error {
 // freeWhileFinishing returns the bytes that remain free while the recordings are
 // finished. Finishing copies one recording at a time, so it needs the size of the largest.
 func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
-	free, known = diskspace.Free(g.dir)
+	free, known = g.free()
 	var largest int64
 	g.table.mu.Lock()
 	defer g.table.mu.Unlock()
@@ -118,7 +121,7 @@ func (g *spaceGuard) stopOversized() {
 	if len(running) == 0 {
 		return
 	}
-	free, known := diskspace.Free(g.dir)
+	free, known := g.free()
 	for e, m := range running {
 		if known && g.mustStop(m.Bytes, free, copied, waiting) {
 			g.log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)

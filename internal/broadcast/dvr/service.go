@@ -74,6 +74,7 @@ type Service struct {
 	lock       *dirlock.Lock
 	keeper     *dvrseries.Keeper
 	tenants    *dvrseries.Tenants
+	demand     *demand
 	deleter    *deleter
 	evictions  *evictions
 	writers    *writers
@@ -111,7 +112,7 @@ func New(cfg Config) (*Service, error) {
 	s := &Service{
 		node: cfg.Node, store: cfg.Store, inUse: make(chan struct{}, 1), lock: lock, caches: caches,
 		keeper: dvrseries.NewKeeper(cfg.Node, clock, cfg.Log), tenants: dvrseries.NewTenants(registry, cfg.Log),
-		deleter:   newDeleter(registry, clock, disk, cfg.Store),
+		demand: &demand{registry: registry}, deleter: newDeleter(registry, clock, disk, cfg.Store),
 		evictions: &evictions{registry: registry, log: cfg.Log, unstored: workset.New(), reported: map[string]time.Time{}},
 		playlists: newCache[viewKey, *hls.Response](playlistCache, caches.Part(memory.HLS)),
 		timelines: newCache[viewKey, timeline](timelineCache, caches.Part(memory.HLS)), turn: make(semaphore, 1),
@@ -229,6 +230,7 @@ func (s *Service) Run(ctx context.Context) {
 			return
 		case <-caughtUp:
 			caughtUp = nil
+			s.demand.refresh()
 			usingDisk.Go(func() { s.retention.run(ctx) })
 			usingDisk.Go(func() { s.announcer.run(ctx) })
 			running.Go(func() { s.keeper.Run(ctx) })
@@ -241,6 +243,7 @@ func (s *Service) Run(ctx context.Context) {
 				running.Go(func() { s.storeExpiry.run(ctx) })
 			}
 		case <-ticker.C:
+			s.demand.refresh()
 			s.lister.cache.expire()
 			s.lister.stored.expire()
 			s.lister.holders.expire()
@@ -269,8 +272,13 @@ func (s *Service) FinishUploads(ctx context.Context) {
 	s.withdraw(ctx)
 }
 
-// Reserve returns the free bytes that new recordings must leave on a shared disk. It does not block.
-func (s *Service) Reserve() int64 { return s.writers.space.reserve() }
+// Reserve returns the free bytes that recordings must leave on a shared disk. It does not block.
+func (s *Service) Reserve() int64 {
+	if !s.demand.exists.Load() && s.writers.space.used.Load() == 0 {
+		return 0
+	}
+	return s.writers.space.reserve()
+}
 
 // Close unlocks the directory. Run must have returned.
 func (s *Service) Close() { s.lock.Release() }
@@ -307,6 +315,7 @@ func (s *Service) Pending() int {
 // Apply receives a registry change. It does not block.
 func (s *Service) Apply(c cluster.Change) {
 	s.lister.apply(c)
+	s.demand.apply(c)
 	switch c.Kind {
 	case cluster.RoomCreated, cluster.RoomUpdated, cluster.RoomDeleted:
 		if c.Room != nil && c.Room.DVR != nil {

@@ -15,9 +15,9 @@ const (
 	maxHeadroom = 1 << 30
 	// floorShare is the divisor of the shared space that recordings cannot take.
 	floorShare = 10
-	// reserveShare is the divisor of the floor that a new recording must find free. It takes up to half of
-	// that, and the writers need a seventh of the floor.
-	reserveShare = 3
+	// maxReserve is the most that recordings leave free for chunks, in bytes. With less, they could take the
+	// space of each evicted chunk.
+	maxReserve = maxHeadroom + maxChunkBytes
 )
 
 // Recordings describes the recordings on the disk of Config.Dir.
@@ -36,6 +36,7 @@ type space struct {
 	used     atomic.Int64  // as retention last counted, plus what was written since
 	limit    atomic.Int64  // as of the last call of measure
 	floor    atomic.Int64  // likewise
+	refused  atomic.Int64  // the last piece that was larger than the free space
 	exceeded chan struct{} // wakes retention
 }
 
@@ -65,6 +66,9 @@ func (s *space) measure(used int64) (limit int64) {
 	if known && available > 0 && s.recordings != nil {
 		limit = s.yield(limit, used, available)
 	}
+	if piece := s.refused.Load(); known && piece > 0 && piece <= available/2 {
+		limit = min(limit, available-piece) // or old video would keep all new video out
+	}
 	s.used.Store(used)
 	s.limit.Store(limit)
 	return limit
@@ -77,18 +81,19 @@ func (s *space) yield(limit, used, available int64) int64 {
 	if s.size > 0 {
 		floor = min(floor, s.size)
 	}
-	s.floor.Store(floor)
+	headroom := min(available/8, maxHeadroom)
 	if left, shared := s.recordings.Left(); shared {
-		limit = min(limit, used+left-min(available/8, maxHeadroom))
+		floor = max(floor, s.floor.Load()) // Bytes omits the copy of a recording that is being finished
+		limit = min(limit, used+left-headroom)
 	}
-	return max(limit, min(floor, available-available/8))
+	s.floor.Store(floor)
+	return max(limit, min(floor, available-headroom))
 }
 
-// reserve returns the free bytes without which the chunks would fall below the floor.
+// reserve returns the free bytes that the chunks need to reach the floor, and for the headroom there.
 func (s *space) reserve() int64 {
-	used := s.used.Load()
-	protected := min(used, s.floor.Load())
-	return max(0, protected/reserveShare-(used-protected))
+	floor := s.floor.Load()
+	return min(max(0, floor+min(floor/7, maxHeadroom)-s.used.Load()), maxReserve)
 }
 
 // isNeededByRecording reports whether a recording may run out of space before the next regular sweep.
@@ -111,6 +116,9 @@ func (s *space) take(size int64) bool {
 	fits := !isLow && used-limit <= limit/4
 	if fits {
 		used = s.used.Add(size)
+	}
+	if isLow {
+		s.refused.Store(size)
 	}
 	if isLow || used > limit {
 		signal(s.exceeded)
