@@ -356,7 +356,11 @@ func (s *Service) sweepSoon() {
 }
 
 // OnTenant is an access.Authority.OnTenant.
-func (s *Service) OnTenant(room, tenant string) { s.tenants.Note(room, tenant) }
+func (s *Service) OnTenant(room, tenant string) {
+	if s.demand.exists.Load() {
+		s.tenants.Note(room, tenant)
+	}
+}
 
 // OnRoomEvent receives an event of the SFU. It does not block.
 func (s *Service) OnRoomEvent(e sfu.Event) {

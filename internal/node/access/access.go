@@ -55,8 +55,8 @@ type Authority struct {
 	Playlists  *Playlists
 	// Present reports whether a participant is in a room on another node. Set it before use.
 	Present func(ctx context.Context, p Participant, room string) bool
-	// OnTenant, unless nil, is told when a tenant uses one of its rooms, and must not block. The name is
-	// equal for all tokens that administer the same rooms. Set it before use.
+	// OnTenant, unless nil, is told when a tenant uses one of its rooms, and must not block. A tenant is
+	// named by a pattern such as acme-*. Set it before use.
 	OnTenant func(room, tenant string)
 
 	registry  *cluster.Node

@@ -2,10 +2,7 @@ package access
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -101,14 +98,13 @@ func tenantOf(p Principal, room string) Scope {
 	return Scope{Rooms: append(slices.DeleteFunc(patterns, func(p auth.Pattern) bool { return p == AllRooms }), auth.Pattern(room))}
 }
 
-// NoteTenant calls OnTenant if p administers the room, but not all rooms.
+// NoteTenant calls OnTenant for each prefix by which p administers or moderates a room.
 func (a *Authority) NoteTenant(p Principal, room string) {
-	if a.OnTenant == nil || p.AllowsEverywhere(auth.Admin) || !p.Allows(room, auth.Admin) {
-		return
+	for _, pattern := range tenantOf(p, room).Rooms {
+		if a.OnTenant != nil && string(pattern) != room && pattern.Matches(room) {
+			a.OnTenant(room, string(pattern))
+		}
 	}
-	patterns := slices.Compact(slices.Sorted(slices.Values(p.Patterns(auth.Admin))))
-	sum := sha256.Sum256(fmt.Append(nil, patterns))
-	a.OnTenant(room, hex.EncodeToString(sum[:8]))
 }
 
 // exceeds reports whether the rooms of p hold more than quota bytes of a pool. s.mu is held.

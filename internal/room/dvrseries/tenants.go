@@ -9,7 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/workset"
 )
 
-// tenantTable has the name of each room's tenant, as text. It is a stored format.
+// tenantTable has the pattern of each room's tenant, as text. It is a stored format.
 const tenantTable = "dvr-tenants"
 
 // TenantOf returns the tenant that a room's video counts for, or "" if the room counts on its own.
@@ -18,8 +18,8 @@ func TenantOf(registry *cluster.Node, room string) string {
 	return string(e.Value)
 }
 
-// Tenants assigns each room with dvr to the first tenant that uses it, whoever has created it. It is
-// safe for concurrent use.
+// Tenants assigns each permanent room to the widest tenant that has used it, whoever has created it or
+// turns dvr on later. It is safe for concurrent use.
 type Tenants struct {
 	registry *cluster.Node
 	log      *slog.Logger
@@ -33,21 +33,25 @@ func NewTenants(registry *cluster.Node, log *slog.Logger) *Tenants {
 
 // Note is an access.Authority.OnTenant.
 func (t *Tenants) Note(room, tenant string) {
-	if t.needsTenant(room) {
+	if t.isWider(room, tenant) {
 		t.uses.Add(room + "/" + tenant)
 	}
 }
 
-func (t *Tenants) needsTenant(name string) bool {
-	room, _ := t.registry.Room(name)
-	return room.DVR != nil && TenantOf(t.registry, name) == ""
+// isWider reports whether a permanent room has no tenant, or one with a longer prefix.
+func (t *Tenants) isWider(room, tenant string) bool {
+	if known := TenantOf(t.registry, room); known != "" {
+		return len(tenant) < len(known)
+	}
+	_, isPermanent := t.registry.Room(room)
+	return isPermanent
 }
 
 // Run stores the assignments until ctx is done.
 func (t *Tenants) Run(ctx context.Context) {
 	t.uses.Run(ctx, func(use string) {
 		room, tenant, _ := strings.Cut(use, "/")
-		if !t.needsTenant(room) {
+		if !t.isWider(room, tenant) {
 			return
 		}
 		entry := cluster.Entry{Table: tenantTable, Key: room, Room: room, Value: []byte(tenant)}

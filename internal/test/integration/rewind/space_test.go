@@ -39,11 +39,25 @@ func (s *site) publishHeavy(room, token string, length time.Duration) {
 
 func TestLargestTenantIsEvicted(t *testing.T) {
 	t.Parallel()
-	t.Run("it creates the rooms", func(t *testing.T) { testLargestTenantIsEvicted(t, true) })
-	t.Run("it only publishes", func(t *testing.T) { testLargestTenantIsEvicted(t, false) })
+	withDVR := func(room string) string { return strings.Replace(dvrRoom, "demo", room, 1) }
+	for name, create := range map[string]func(s *site, room, tenant string){
+		"it creates the rooms": func(s *site, room, tenant string) { s.Node.CreateRoom(s.T, tenant, withDVR(room)) },
+		"the operator turns dvr on": func(s *site, room, tenant string) {
+			s.Node.CreateRoom(s.T, tenant, `{"name":"`+room+`"}`)
+			s.Call("", http.MethodPatch, "/v1/rooms/"+room, operator, withDVR(room))
+		},
+		"a narrower token comes first": func(s *site, room, tenant string) {
+			s.create(withDVR(room))
+			s.Call("", http.MethodGet, "/v1/rooms/"+room, fixture.Mint(s.T, fixture.ClaimsWith("ann", room+"*", auth.Admin)), "")
+			time.Sleep(time.Second)
+			s.Call("", http.MethodGet, "/v1/rooms/"+room, tenant, "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) { testLargestTenantIsEvicted(t, create) })
+	}
 }
 
-func testLargestTenantIsEvicted(t *testing.T, tenantCreates bool) {
+func testLargestTenantIsEvicted(t *testing.T, create func(s *site, room, tenant string)) {
 	t.Helper()
 	sim.Run(t, func(t *testing.T) {
 		s := newSite(t, func(c *gateway.Config) { c.DVRSize = 8 << 20 }).start(t)
@@ -52,12 +66,9 @@ func testLargestTenantIsEvicted(t *testing.T, tenantCreates bool) {
 		var tenant string
 		for i := range 8 {
 			tenant = fixture.Mint(t, fixture.ClaimsWith(fmt.Sprint("user", i), "acme-*", auth.Admin, auth.Publish))
-			room, creator, publisher := fmt.Sprint("acme-", i), tenant, operator
-			if !tenantCreates {
-				creator, publisher = operator, tenant
-			}
-			s.Node.CreateRoom(t, creator, strings.Replace(dvrRoom, "demo", room, 1))
-			s.publishHeavy(room, publisher, 3*time.Second)
+			room := fmt.Sprint("acme-", i)
+			create(s, room, tenant)
+			s.publishHeavy(room, operator, 3*time.Second)
 		}
 		if after := fixture.DVRSpans(t, s.Node, fixture.BearerOf(operator)...); !slices.Equal(after, before) {
 			t.Errorf("got the camera's spans %v, want %v", after, before)
