@@ -131,7 +131,8 @@ func (g *Gateway) openRooms(context.Context) error {
 	g.roomRate = ratelimit.NewRooms()
 	g.rooms = room.New(room.Config{
 		Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, MaxRooms: cfg.MaxRooms, Rate: g.roomRate, Log: g.log,
-		Warnings: func(r cluster.Room) []string { return append(g.access.Warnings(r), g.features.warnings(r)...) },
+		Warnings:     func(r cluster.Room) []string { return append(g.access.Warnings(r), g.features.warnings(r)...) },
+		OnKeepRaised: func(ctx context.Context, r cluster.Room) { g.dvr.NoteRaise(ctx, r) },
 	})
 	g.participants = room.NewParticipants(g.node, g.rpc, g.access.Sessions, g.sfu, g.roomLog.Hub)
 	g.muter = room.NewMuter(g.rpc, g.mutes, g.participants, g.sfu, sessions)

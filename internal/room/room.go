@@ -31,7 +31,9 @@ type Config struct {
 	Rate     *ratelimit.Rooms
 	// Warnings describes the settings of a room that do not work as they appear to.
 	Warnings func(cluster.Room) []string
-	Log      *slog.Logger
+	// OnKeepRaised is called after a request has raised dvr.keep, and before its response.
+	OnKeepRaised func(context.Context, cluster.Room)
+	Log          *slog.Logger
 }
 
 // Service manages rooms. It is safe for concurrent use.
@@ -44,11 +46,13 @@ type Service struct {
 	rate       *ratelimit.Rooms
 	log        *slog.Logger
 	creating   atomic.Int64 // running calls of Create, which count towards maxRooms
+
+	onKeepRaised func(context.Context, cluster.Room)
 }
 
 // New loads the registered rooms into the SFU and registers the RPC handlers.
 func New(cfg Config) *Service {
-	s := &Service{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, reconciler: newReconciler(cfg), maxRooms: cfg.MaxRooms, rate: cfg.Rate, log: cfg.Log}
+	s := &Service{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, reconciler: newReconciler(cfg), maxRooms: cfg.MaxRooms, rate: cfg.Rate, onKeepRaised: cfg.OnKeepRaised, log: cfg.Log}
 	s.reconciler.syncRegistered()
 	cfg.RPC.HandleQuery(pathRooms, s.serveActiveRooms)
 	return s
@@ -210,7 +214,11 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 		switch {
 		case err == nil:
 			s.logOrder(current, &changed, e)
-			return changed, s.reconciler.sync(name)
+			err = s.reconciler.sync(name)
+			if current.DVR != nil && changed.DVR != nil && changed.DVR.Keep > current.DVR.Keep {
+				s.onKeepRaised(ctx, changed)
+			}
+			return changed, err
 		case !errors.Is(err, cluster.ErrConflict) && !errors.Is(err, cluster.ErrExists) && !errors.Is(err, cluster.ErrNotFound):
 			return current, err
 		case ctx.Err() != nil:

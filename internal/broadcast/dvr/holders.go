@@ -108,6 +108,9 @@ func (l *lister) awayFrom(ctx context.Context, f folder, members []cluster.Membe
 // ForgetNode gives up the media on the disk of a node that an operator removes. It returns
 // cluster.ErrNotFound if the node is not known to have any.
 func (s *Service) ForgetNode(ctx context.Context, node string) error {
+	if _, ok := s.node.Registry.Entry(orphanTable, node); ok {
+		_ = s.node.Registry.DeleteEntry(ctx, cluster.Request{}, orphanTable, node) // that of a former member is ignored
+	}
 	if _, ok := s.node.Registry.Entry(holderTable, node); !ok {
 		return cluster.ErrNotFound
 	}

@@ -88,7 +88,7 @@ func (l *lister) apply(c cluster.Change) {
 	case c.Kind == cluster.EntryDeleted && c.Entry.Table == holderTable:
 		l.holders.clear()
 		l.cache.clear()
-	case raisesKeep(c):
+	case c.Kind == cluster.RoomUpdated && c.Before != nil && c.Before.DVR != nil && c.Room.DVR != nil && c.Room.DVR.Keep > c.Before.DVR.Keep:
 		l.stored.forget(func(f folder) bool { return f.room == c.Room.Name }) // they would show what has expired
 	}
 }

@@ -95,8 +95,8 @@ func (w *orphanWatch) hasOrphans(room string) bool {
 		return isFoundHere
 	}
 	return slices.ContainsFunc(w.node.Registry.Entries(orphanTable, "", "", 0), func(e cluster.Entry) bool {
-		isCurrent := e.Key == storeName && w.hasStore || w.node.Alive(e.Key)
-		return isCurrent && slices.Contains(strings.Fields(string(e.Value)), room)
+		_, isMember := w.node.Registry.Member(e.Key)
+		return (isMember || e.Key == storeName && w.hasStore) && slices.Contains(strings.Fields(string(e.Value)), room)
 	})
 }
 

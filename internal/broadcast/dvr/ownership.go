@@ -107,12 +107,10 @@ func (o *ownership) mark(ctx context.Context, found *survey, role string, remove
 	return err
 }
 
-// markProvisionally marks this installation as a guest, unless a sweep has given it a role.
-func (o *ownership) markProvisionally(ctx context.Context) error {
-	if e, _ := o.registry.Entry(installationTable, o.id()); len(e.Value) > 0 {
-		return nil
-	}
-	return o.put(ctx, roleGuest)
+// hasRole reports whether a sweep has left a marker of this installation.
+func (o *ownership) hasRole() bool {
+	e, _ := o.registry.Entry(installationTable, o.id())
+	return len(e.Value) > 0
 }
 
 // put uploads a marker of this installation.
@@ -144,8 +142,7 @@ func putText(ctx context.Context, s *store.Store, dir, key, text string) error {
 
 // hasLostMarker reports whether something else has removed this installation's marker.
 func (o *ownership) hasLostMarker(found *survey) bool {
-	e, _ := o.registry.Entry(installationTable, o.id())
-	return len(e.Value) > 0 && !slices.ContainsFunc(found.markers, func(m marker) bool { return m.installation == e.Key })
+	return o.hasRole() && !slices.ContainsFunc(found.markers, func(m marker) bool { return m.installation == o.id() })
 }
 
 // takeOver makes this installation the sole owner of the prefix.
@@ -154,5 +151,10 @@ func (o *ownership) takeOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return o.mark(ctx, found, roleOwner, true)
+	if err := o.mark(ctx, found, roleOwner, true); err != nil {
+		return err
+	}
+	// This write makes the other nodes list the markers again.
+	_, err = o.registry.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: installationTable, Key: o.id(), Value: []byte(roleOwner)})
+	return err
 }

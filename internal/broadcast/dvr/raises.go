@@ -38,8 +38,22 @@ func parseRaiseNote(seriesName, name string) (n raiseNote, ok bool) {
 	return n, ok && err == nil && n.name() == name && n.keep > 0 && n.keep <= longestKeep
 }
 
-func raisesKeep(c cluster.Change) bool {
-	return c.Kind == cluster.RoomUpdated && c.Before != nil && c.Before.DVR != nil && c.Room.DVR != nil && c.Room.DVR.Keep > c.Before.DVR.Keep
+// NoteRaise is a room.Config.OnKeepRaised. The sweeps write the notes on other nodes' disks.
+func (s *Service) NoteRaise(ctx context.Context, room cluster.Room) {
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	defer cancel()
+	var err error
+	for _, p := range policiesOf(s.node.Registry, room) {
+		if note, ok := p.raiseNote(); ok {
+			err = errors.Join(err, s.deleter.disk.putRaiseNote(note))
+			if s.store != nil {
+				err = errors.Join(err, s.storeNotes.putRaise(ctx, note))
+			}
+		}
+	}
+	if err != nil {
+		s.retention.log.Warn("a raise of dvr.keep is not noted beside the video yet; until then, restoring an older registry lets that expire early", "room", room.Name, "err", err)
+	}
 }
 
 // raiseNote returns the note that a series of a room should have.

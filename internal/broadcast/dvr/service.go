@@ -169,10 +169,8 @@ func (s *Service) useStore(disk *disk, changed *workset.Set, log *slog.Logger) {
 	s.writers.onClose = s.uploader.request
 	s.surveyor = &surveyor{store: s.store, clock: s.deleter.clock, requests: make(chan surveyRequest)}
 	s.ownership = &ownership{registry: s.node.Registry, surveyor: s.surveyor, store: s.store, dir: disk.dir}
-	s.storeNotes = &storeNotes{
-		node: s.node, store: s.store, ownership: s.ownership, log: log,
-		raised: workset.New(), wake: make(chan struct{}, 1), turn: make(semaphore, 1),
-	}
+	s.storeNotes = &storeNotes{node: s.node, store: s.store, ownership: s.ownership, log: log, turn: make(semaphore, 1)}
+	s.uploader.notes = s.storeNotes
 	s.storeExpiry = &storeExpiry{
 		node: s.node, store: s.store, surveyor: s.surveyor, ownership: s.ownership, notes: s.storeNotes, deleter: s.deleter,
 		orphans: s.retention.orphans, log: log, wake: make(chan struct{}, 1),
@@ -239,7 +237,6 @@ func (s *Service) Run(ctx context.Context) {
 			if s.store != nil {
 				running.Go(func() { s.surveyor.run(ctx) })
 				usingDisk.Go(func() { s.uploader.run(ctx) })
-				running.Go(func() { s.storeNotes.run(ctx) })
 				running.Go(func() { s.storeExpiry.run(ctx) })
 			}
 		case <-ticker.C:
@@ -263,12 +260,9 @@ func (s *Service) FinishUploads(ctx context.Context) {
 	if s.store == nil {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, stopUploadTime)
-	defer cancel()
 	if s.writers.space.used.Load() > 0 {
-		s.uploader.finish(limited)
+		s.uploader.finish(ctx)
 	}
-	s.storeNotes.flush(limited)
 	s.withdraw(ctx)
 }
 
@@ -329,12 +323,11 @@ func (s *Service) Apply(c cluster.Change) {
 				s.sweepSoon()
 			}
 		}
-		if raisesKeep(c) && s.store != nil {
-			s.storeNotes.raised.Add(c.Room.Name)
-		}
 	case cluster.EntryPut:
 		if c.Entry.Table == dvrseries.Table {
 			s.sweepSoon()
+		} else if c.Entry.Table == installationTable && s.store != nil {
+			s.surveyor.latest.Store(nil)
 		}
 	case cluster.OwnerChanged:
 		s.supervisor.changed.Add(c.Owner.Room)

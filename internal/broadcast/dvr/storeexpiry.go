@@ -19,6 +19,7 @@ const (
 	// The leader lists the whole store at storeInterval, and after an erasure or a failure within minStoreInterval.
 	storeInterval    = 15 * time.Minute
 	minStoreInterval = time.Minute
+	reportInterval   = 5 * time.Second
 	// staleUpload is the age at which the parts of an interrupted upload are deleted.
 	staleUpload = 3 * day
 	// maxDeleteFailures is how many deletions may fail in a row before a folder is left to the next sweep.
@@ -39,6 +40,7 @@ type storeExpiry struct {
 	log       *slog.Logger
 	wake      chan struct{} // a room's settings have changed, or a sweep has failed
 
+	reported   inventory   // of the last sweep; belongs to run
 	wasForeign bool        // belongs to run
 	isMarked   atomic.Bool // the last sweep has left a marker
 }
@@ -52,9 +54,10 @@ func (e *storeExpiry) run(ctx context.Context) {
 			}
 		} else {
 			e.orphans.update(inStore, nil)
+			e.reported = nil
 			signal(e.wake) // a new leader sweeps at once, because the last may have left an order undone
 		}
-		if retry.Sleep(ctx, minStoreInterval) != nil {
+		if e.pause(ctx) != nil {
 			return
 		}
 		select {
@@ -66,10 +69,22 @@ func (e *storeExpiry) run(ctx context.Context) {
 	}
 }
 
+// pause waits for minStoreInterval. Meanwhile, it stops reporting the orphans that are adopted or erased.
+func (e *storeExpiry) pause(ctx context.Context) error {
+	for range minStoreInterval / reportInterval {
+		if err := retry.Sleep(ctx, reportInterval); err != nil {
+			return err
+		}
+		if len(e.wake) > 0 && e.reported != nil && e.node.Leads() {
+			e.reportOrphans(ctx)
+		}
+	}
+	return nil
+}
+
 // noteUpload gets the prefix marked soon after its first chunk.
 func (e *storeExpiry) noteUpload() {
 	if !e.isMarked.Load() {
-		e.notes.noteUpload()
 		signal(e.wake)
 	}
 }
@@ -88,7 +103,8 @@ func (e *storeExpiry) sweep(ctx context.Context) error {
 	}
 	policies, isOwner, byAge := found.chunks.policies(e.deleter.policy), e.ownership.isSoleOwner(found), e.deleter.byAge()
 	e.report(found, policies)
-	e.orphans.share(ctx, inStore)
+	e.reported = found.chunks
+	e.reportOrphans(ctx)
 	given := func(p policy) circumstances {
 		if p.isKnown() || isOwner {
 			return byAge
@@ -131,7 +147,11 @@ func (e *storeExpiry) report(found *survey, policies map[series]policy) {
 	if e.ownership.hasLostMarker(found) {
 		e.log.Warn("--dvr-store lacks the marker that this installation has left with its video; the prefix was changed, emptied, or adopted by another installation")
 	}
-	e.orphans.update(inStore, found.chunks.usage(policies, e.deleter.byAge().now))
+}
+
+func (e *storeExpiry) reportOrphans(ctx context.Context) {
+	e.orphans.update(inStore, e.reported.usage(e.reported.policies(e.deleter.policy), e.deleter.byAge().now))
+	e.orphans.share(ctx, inStore)
 }
 
 // prune deletes the chunks of a folder for which there is a reason. It continues after single failures.

@@ -31,6 +31,7 @@ func storeKey(f folder, file string) string { return store.Key(f.seriesName(), f
 type uploader struct {
 	disk      *disk
 	store     *store.Store
+	notes     *storeNotes
 	deleter   *deleter
 	log       *slog.Logger
 	started   millis
@@ -76,6 +77,8 @@ func (u *uploader) copyOf(s series, c chunk) (stored storedCopy, ok bool) {
 
 // finish waits for the pending uploads of a stopping node, and warns if some remain.
 func (u *uploader) finish(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stopUploadTime)
+	defer cancel()
 	for u.isPending() {
 		if retry.Sleep(ctx, stopUploadPoll) != nil {
 			u.log.Warn("stopping with DVR video that is not in the store yet; keep this directory, and the next start uploads it", "dir", u.disk.dir)
@@ -165,6 +168,9 @@ func (u *uploader) upload(ctx context.Context, f folder, c chunk) (err error) {
 	}()
 	wasStored := c.last < u.started && u.isStored(ctx, f, c)
 	for _, file := range []string{c.mediaName(), c.name()} {
+		if file == c.name() {
+			u.notes.markPrefix(ctx) // not earlier, because a sweep removes a marker without chunks
+		}
 		upload := store.Upload{Key: storeKey(f, file), File: u.disk.path(f, file), Trouble: func(err error, _ time.Duration) { u.setTrouble(err) }}
 		if _, err := u.store.Put(ctx, upload); errors.Is(err, fs.ErrNotExist) {
 			_ = u.store.Forget(ctx, upload.Key, upload.File) // the leader aborts what is left

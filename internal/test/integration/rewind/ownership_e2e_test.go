@@ -5,6 +5,7 @@ package rewind_test
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,9 +32,35 @@ func TestE2EStoppingLeavesTheNotes(t *testing.T) {
 		if s3.Objects("installations") == nil {
 			t.Error("the prefix has no marker")
 		}
-		time.Sleep(20 * time.Minute)
+		time.Sleep(16*time.Minute + 10*time.Second) // until just after a sweep
+		s.WantText(s.Call("", http.MethodGet, "/v1/rooms/demo", operator, ""), "Orphaned")
 		s.Call("", http.MethodPost, adoptPath, operator, "")
 		s.wantFrames(operator, "0-89")
+		time.Sleep(6 * time.Second)
+		if room := s.Call("", http.MethodGet, "/v1/rooms/demo", operator, "").Body; strings.Contains(room, "Orphaned") {
+			t.Errorf("got %s, want no warning after the adoption", room)
+		}
+	})
+}
+
+// TestE2ERaiseIsNotedBeforeItsResponse raises keep while the only chunk is still open.
+func TestE2ERaiseIsNotedBeforeItsResponse(t *testing.T) {
+	s3, withStore := startStore(t)
+	sim.Run(t, func(t *testing.T) {
+		s := newSite(t, withStore).start(t)
+		s.create(briefRoom)
+		s.publish(0)
+		s.Set(`{"dvr":{"keep":120}}`)
+		s.Set(dvrRoom)
+		if s3.Objects("_3600") == nil {
+			t.Error("the store has no note")
+		}
+		time.Sleep(2 * time.Second)
+		newSite(t, withStore).start(t)
+		time.Sleep(time.Second)
+		if s3.Objects("_3600") == nil {
+			t.Error("another installation has deleted the note")
+		}
 	})
 }
 
