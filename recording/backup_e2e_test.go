@@ -350,6 +350,27 @@ func TestE2EInterruptedUploadStaysWithTheRecovery(t *testing.T) {
 	})
 }
 
+// The backup fails long before the end, so the uploaded part is the only copy of the rest.
+func TestE2EMuchLongerUploadOutlastsTheRecovery(t *testing.T) {
+	runBackup(t, func(b backupFixture, n *node) {
+		n.publish(&sender{Clip: audioClip(b.T), To: 2 * time.Minute})
+		id := n.start()
+		b.until(25 * second)
+		b.s3.Fail(func(r storetest.Request) bool {
+			return r.Op == storetest.PutObject && strings.Contains(r.Key, id) && !strings.HasSuffix(r.Key, ".mp4")
+		})
+		b.until(2 * time.Minute)
+		b.must(errOf(n.Stop(b.Context(), id)))
+		b.after(time.Minute)
+		b.kill(n)
+		other := b.node("n2")
+		b.must(other.Delete(b.Context(), b.awaitRecovery(other, id, 1).ID))
+		if left := b.s3.Objects(id); len(left) != 1 || !strings.HasSuffix(left[0], "0.mp4") {
+			b.Errorf("got %v, want the part", left)
+		}
+	})
+}
+
 // The other node takes the first for lost, and deletes the uploaded part with the recovered recording.
 func TestE2EUploadSurvivesARecovery(t *testing.T) {
 	runBackup(t, func(b backupFixture, n *node) {

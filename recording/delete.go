@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
 // deletedSuffix marks a directory that is being deleted.
 const deletedSuffix = ".deleted"
+
+// minBackupTail is how much of the end of a recording even a frequent backup may lack.
+const minBackupTail = 20 * time.Second
 
 // reason is why video is deleted. There are no others: what merely looks like a leftover stays.
 type reason string
@@ -145,7 +149,7 @@ func (a *Archive) selectDeletable(ctx context.Context, b *storedBackup, r *recor
 		successors = b.cutAtLeg(len(r.Nodes))
 	}
 	if r.Recovers != "" && why != reasonSuperseded && !b.hasManifest() {
-		objects = slices.Clone(b.files) // the lost node's interrupted upload, which may be longer than the backup
+		objects = a.selectInterruptedUpload(b, r, why)
 	}
 	for _, c := range b.chunks {
 		objects = append(objects, store.Listed{Name: c.String(), Size: c.size})
@@ -172,6 +176,22 @@ func (a *Archive) selectDeletable(ctx context.Context, b *storedBackup, r *recor
 		}
 	}
 	return objects, nil
+}
+
+// selectInterruptedUpload returns the files that a lost node had uploaded, which go with the recovered
+// recording. If its backup had stopped early, they are the only copy of the rest, and it returns none.
+func (a *Archive) selectInterruptedUpload(b *storedBackup, r *record, why reason) []store.Listed {
+	var bytes int64
+	for _, o := range b.files {
+		bytes += o.Size
+	}
+	tail := max(minBackupTail, 2*a.cfg.Backup).Milliseconds()
+	if why == reasonExpired || bytes <= r.Bytes+r.Bytes*tail/max(r.Duration, 1) {
+		return slices.Clone(b.files)
+	}
+	a.cfg.Log.Warn("a lost node has uploaded more than its recovered recording has; these files stay until you delete them from the store",
+		"recording", r.ID, "room", r.Room, "files", a.cfg.Store.URL(b.key("*")), "bytes", bytes)
+	return nil
 }
 
 // supersedes reports whether a recording is intact in the store and contains a backup, and the
