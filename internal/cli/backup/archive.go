@@ -7,19 +7,15 @@ package backup
 
 import (
 	"archive/tar"
-	"cmp"
 	"compress/gzip"
-	"context"
-	"encoding/json"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
-
-	"github.com/sluicemedia/sluice/internal/base/atomicfile"
 )
 
 // Names in an archive.
@@ -46,13 +42,14 @@ var (
 	errTooLarge = fmt.Errorf("a backup may hold at most %d GiB in %d files", maxSize>>30, maxFiles)
 )
 
-// manifest is the first entry of an archive.
+// manifest describes an archive.
 type manifest struct {
 	Format  int       `json:"format"`
 	Created time.Time `json:"created"`
 	Moves   []Move    `json:"moves,omitempty"`
-	// Files has the names of the node's files, so that a repacked archive cannot lack one unnoticed.
-	Files []string `json:"files,omitempty"`
+	// Files has the SHA-256 of each of the node's files by name, because repacking renews gzip's checksum.
+	// The registry has a checksum of its own.
+	Files map[string]string `json:"files,omitempty"`
 }
 
 // Move is a path outside the node's directory that a restore replaces with one inside it.
@@ -77,7 +74,7 @@ func (q *quota) add(size int64) error {
 	return nil
 }
 
-// pack writes an archive of files, of which the manifest must be the first.
+// pack writes an archive of files.
 func pack(w io.Writer, files []file) error {
 	compressed := gzip.NewWriter(w)
 	archive := tar.NewWriter(compressed)
@@ -111,103 +108,13 @@ func packFile(archive *tar.Writer, f file, used *quota) error {
 	return err
 }
 
-// unpack extracts an archive into an empty directory, and verifies its checksum.
-func unpack(ctx context.Context, r io.Reader, dir string) (manifest, error) {
-	compressed, err := gzip.NewReader(r)
-	if errors.Is(err, gzip.ErrHeader) {
-		return manifest{}, errForeign
-	}
+func hashFile(path string) (string, error) {
+	f, err := os.Open(path) //nolint:gosec // the caller has checked the name
 	if err != nil {
-		return manifest{}, asDamage(err)
+		return "", err
 	}
-	archive := tar.NewReader(compressed)
-	m, err := readManifest(archive)
-	if err != nil {
-		return m, err
-	}
-	var used quota
-	unpacked := map[string]bool{}
-	for ctx.Err() == nil {
-		header, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			return m, cmp.Or(verifyEnd(compressed), m.checkComplete(unpacked))
-		}
-		if err != nil {
-			return m, asDamage(err)
-		}
-		if err := used.add(header.Size); err != nil {
-			return m, err
-		}
-		// Without links, a local name cannot lead out of dir.
-		name, err := filepath.Localize(header.Name)
-		if err != nil || header.Typeflag != tar.TypeReg {
-			return m, fmt.Errorf("%w: %.200q is not a regular file inside the directory", errDamaged, header.Name)
-		}
-		if err := createFile(filepath.Join(dir, name), archive); err != nil {
-			return m, asDamage(err)
-		}
-		unpacked[header.Name] = true
-	}
-	return m, ctx.Err()
-}
-
-func (m manifest) checkComplete(unpacked map[string]bool) error {
-	for _, name := range m.Files {
-		if !unpacked[name] {
-			return fmt.Errorf("%w: it lacks %.200q", errDamaged, name)
-		}
-	}
-	return nil
-}
-
-func readManifest(archive *tar.Reader) (m manifest, err error) {
-	header, err := archive.Next()
-	if errors.Is(err, tar.ErrHeader) || err == nil && header.Name != manifestName {
-		return m, errForeign
-	}
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(archive, maxManifestSize)).Decode(&m)
-	}
-	switch {
-	case err != nil:
-		return m, asDamage(err)
-	case header.Size > maxManifestSize || m.Format < 1:
-		return m, errDamaged
-	case m.Format > format:
-		return m, fmt.Errorf("the backup has format %d, which needs a newer version of sluice", m.Format)
-	}
-	return m, nil
-}
-
-// verifyEnd reads the rest of an archive, because gzip verifies its checksum only at the end.
-func verifyEnd(compressed io.Reader) error {
-	_, err := io.CopyN(io.Discard, compressed, maxPadding)
-	switch {
-	case errors.Is(err, io.EOF):
-		return nil
-	case err == nil:
-		return fmt.Errorf("%w: data follows the last file", errDamaged)
-	}
-	return asDamage(err)
-}
-
-// asDamage marks an error as a fault of the archive, unless it is one of the file system.
-func asDamage(err error) error {
-	if _, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return fmt.Errorf("%w: %w", errDamaged, err)
-}
-
-// createFile creates a file and its directories, which only the owner can read.
-func createFile(path string, content io.Reader) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // the caller has checked the name
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(f, content)
-	return errors.Join(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path)))
+	defer func() { _ = f.Close() }() // read-only
+	hash := sha256.New()
+	_, err = io.Copy(hash, f)
+	return hex.EncodeToString(hash.Sum(nil)), err
 }

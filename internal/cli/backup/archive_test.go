@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"os"
@@ -64,7 +65,8 @@ func TestRestoreRefusesBadArchives(t *testing.T) {
 		{"not a regular file", archiveOf(t, first, entry{Header: tar.Header{Name: "node", Typeflag: tar.TypeSymlink, Linkname: parent}})},
 		{"outside the directory", archiveOf(t, first, regular("node/sluice.yaml", fmt.Sprintf("data: %q", outside)))},
 		{"unknown setting", archiveOf(t, first, regular("node/sluice.yaml", "future: 1"))},
-		{`lacks "node/keys.txt"`, archiveOf(t, regular(manifestName, `{"format":1,"files":["node/sluice.yaml","node/keys.txt"]}`), config)},
+		{`lacks "node/keys.txt"`, archiveOf(t, regular(manifestName, `{"format":1,"files":{"node/keys.txt":"00"}}`), config)},
+		{`"node/sluice.yaml" was changed`, archiveOf(t, regular(manifestName, `{"format":1,"files":{"node/sluice.yaml":"00"}}`), config)},
 		{"damaged", archiveOf(t, first, config, config)},
 		{"damaged", archiveOf(t, first, config)},
 		{"damaged", archiveOf(t, first, config, regular(registryName, "text"))},
@@ -79,6 +81,26 @@ func TestRestoreRefusesBadArchives(t *testing.T) {
 		beside, _ := os.ReadDir(parent)
 		if len(left) != 0 || len(beside) != 1 {
 			t.Fatalf("case %d: got %v in the directory and %v in its parent, want nothing new", i, left, beside)
+		}
+	}
+}
+
+func TestUnpackAcceptsRepackedArchives(t *testing.T) {
+	t.Parallel()
+	const key = "secret"
+	repacked := archiveOf(t,
+		entry{Header: tar.Header{Name: "./", Typeflag: tar.TypeDir}},
+		regular("./node/keys.txt", key),
+		regular("./"+manifestName, fmt.Sprintf(`{"format":1,"files":{"node/keys.txt":"%x"}}`, sha256.Sum256([]byte(key)))))
+	decompressed, err := gzip.NewReader(bytes.NewReader(repacked))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, archive := range []io.Reader{bytes.NewReader(repacked), decompressed} {
+		dir := t.TempDir()
+		_, err := unpack(t.Context(), archive, dir)
+		if got, _ := os.ReadFile(filepath.Join(dir, nodeDir, "keys.txt")); err != nil || string(got) != key {
+			t.Errorf("%T: got %q and %v, want the key", archive, got, err)
 		}
 	}
 }

@@ -38,9 +38,13 @@ func Create(ctx context.Context, cfg *gateway.Config, work string) (path string,
 	}
 	manifestFile, registryFile := file{manifestName, filepath.Join(work, manifestName)}, file{registryName, filepath.Join(work, registryName)}
 	err = atomicfile.Write(manifestFile.source, func(w io.Writer) error {
-		m := manifest{Format: format, Created: time.Now().UTC(), Moves: l.moves}
+		m := manifest{Format: format, Created: time.Now().UTC(), Moves: l.moves, Files: map[string]string{}}
 		for _, f := range l.files {
-			m.Files = append(m.Files, filepath.ToSlash(f.name))
+			hash, err := hashFile(f.source)
+			if err != nil {
+				return err
+			}
+			m.Files[filepath.ToSlash(f.name)] = hash
 		}
 		return json.NewEncoder(w).Encode(m)
 	})
