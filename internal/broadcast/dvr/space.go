@@ -33,11 +33,12 @@ type space struct {
 	minFree    int64
 	recordings *Recordings // nil if they have another disk
 
-	used     atomic.Int64  // as retention last counted, plus what was written since
-	limit    atomic.Int64  // as of the last call of measure
-	floor    atomic.Int64  // likewise
-	refused  atomic.Int64  // the last piece that was larger than the free space
-	exceeded chan struct{} // wakes retention
+	used       atomic.Int64  // as retention last counted, plus what was written since
+	limit      atomic.Int64  // as of the last call of measure
+	floor      atomic.Int64  // likewise
+	refused    atomic.Int64  // the last piece that was larger than the free space
+	isExceeded atomic.Bool   // since the last call of sweepIfExceeded
+	exceeded   chan struct{} // wakes retention
 }
 
 func newSpace(dir string, size, minFree int64, recordings *Recordings) *space {
@@ -121,7 +122,14 @@ func (s *space) take(size int64) bool {
 		s.refused.Store(size)
 	}
 	if isLow || used > limit {
-		signal(s.exceeded)
+		s.isExceeded.Store(true)
 	}
 	return fits
+}
+
+// sweepIfExceeded wakes retention if take has passed a limit. Call it once retention can count that piece.
+func (s *space) sweepIfExceeded() {
+	if s.isExceeded.Swap(false) {
+		signal(s.exceeded)
+	}
 }

@@ -167,6 +167,7 @@ func (w *writer) run() {
 			signal(w.space.exceeded)
 		case len(queue) > 0:
 			w.finishPiece(w.write(w.verified(queue[0])))
+			w.space.sweepIfExceeded()
 		case w.open != nil && (current == nil || current.stream.generation != w.open.generation):
 			w.closeChunk()
 		default:
