@@ -56,7 +56,8 @@ type Authority struct {
 	// Present reports whether a participant is in a room on another node. Set it before use.
 	Present func(ctx context.Context, p Participant, room string) bool
 	// OnTenant, unless nil, is told when a tenant uses one of its rooms, and must not block. A tenant is
-	// named by a pattern such as acme-*. Set it before use.
+	// named by its prefix, such as acme-*, or by a hash of its list of rooms, which is longer than any
+	// prefix. Set it before use.
 	OnTenant func(room, tenant string)
 
 	registry  *cluster.Node

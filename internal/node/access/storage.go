@@ -2,7 +2,9 @@ package access
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -98,11 +100,18 @@ func tenantOf(p Principal, room string) Scope {
 	return Scope{Rooms: append(slices.DeleteFunc(patterns, func(p auth.Pattern) bool { return p == AllRooms }), auth.Pattern(room))}
 }
 
-// NoteTenant calls OnTenant for each prefix by which p administers or moderates a room.
+// NoteTenant calls OnTenant for each pattern by which p administers or moderates a room with others.
 func (a *Authority) NoteTenant(p Principal, room string) {
-	for _, pattern := range tenantOf(p, room).Rooms {
-		if a.OnTenant != nil && string(pattern) != room && pattern.Matches(room) {
+	patterns := slices.Concat(p.Patterns(auth.Admin), p.Patterns(auth.Moderate))
+	slices.Sort(patterns)
+	patterns = slices.Compact(patterns)
+	for _, pattern := range patterns {
+		switch {
+		case a.OnTenant == nil, pattern == AllRooms, !pattern.Matches(room):
+		case string(pattern) != room:
 			a.OnTenant(room, string(pattern))
+		case len(patterns) > 1:
+			a.OnTenant(room, fmt.Sprintf("list:%x", sha256.Sum256(fmt.Append(nil, patterns))))
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/workset"
 )
 
-// tenantTable has the pattern of each room's tenant, as text. It is a stored format.
+// tenantTable has the name of each room's tenant, as text. It is a stored format.
 const tenantTable = "dvr-tenants"
 
 // TenantOf returns the tenant that a room's video counts for, or "" if the room counts on its own.
@@ -38,7 +38,7 @@ func (t *Tenants) Note(room, tenant string) {
 	}
 }
 
-// isWider reports whether a permanent room has no tenant, or one with a longer prefix.
+// isWider reports whether a permanent room has no tenant, or one with a longer name.
 func (t *Tenants) isWider(room, tenant string) bool {
 	if known := TenantOf(t.registry, room); known != "" {
 		return len(tenant) < len(known)

@@ -42,6 +42,11 @@ func TestLargestTenantIsEvicted(t *testing.T) {
 	withDVR := func(room string) string { return strings.Replace(dvrRoom, "demo", room, 1) }
 	for name, create := range map[string]func(s *site, room, tenant string){
 		"it creates the rooms": func(s *site, room, tenant string) { s.Node.CreateRoom(s.T, tenant, withDVR(room)) },
+		"its token lists the rooms": func(s *site, room, _ string) {
+			claims := fixture.ClaimsWith("ann", "acme-0", auth.Admin)
+			claims.Rooms = append(claims.Rooms, "acme-1", "acme-2", "acme-3", "acme-4", "acme-5", "acme-6", "acme-7")
+			s.Node.CreateRoom(s.T, fixture.Mint(s.T, claims), withDVR(room))
+		},
 		"the operator turns dvr on": func(s *site, room, tenant string) {
 			s.Node.CreateRoom(s.T, tenant, `{"name":"`+room+`"}`)
 			s.Call("", http.MethodPatch, "/v1/rooms/"+room, operator, withDVR(room))
