@@ -61,10 +61,15 @@ func (g *spaceGuard) checkRestartSpace(e *entry) error {
 // checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
 // recordings are finished.
 func (g *spaceGuard) checkSpace(want int64) error {
-	if free, known := g.freeWhileFinishing(); known && free < want {
-		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free)>>20, want>>20)
+	free, known := g.freeWhileFinishing()
+	if !known || free >= want {
+		return nil
 	}
-	return nil
+	err := fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free)>>20, want>>20)
+	if g.reserve != nil && g.reserve() > 0 {
+		err = fmt.Errorf("%w; %d MiB more are reserved for DVR", err, g.reserve()>>20)
+	}
+	return err
 }
 
 // freeWhileFinishing returns the bytes that remain free while the recordings are

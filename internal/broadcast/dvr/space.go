@@ -78,13 +78,15 @@ func (s *space) measure(used int64) (limit int64) {
 // yield returns a limit that leaves running recordings the space to grow and to be finished. It does not
 // fall below a floor, so that neither a forgotten recording nor many short ones displace all video.
 func (s *space) yield(limit, used, available int64) int64 {
-	floor := (available + s.recordings.Bytes()) / floorShare
+	recorded := s.recordings.Bytes()
+	floor := (available + recorded) / floorShare
 	if s.size > 0 {
 		floor = min(floor, s.size)
 	}
 	headroom := min(available/8, maxHeadroom)
 	if left, shared := s.recordings.Left(); shared {
-		floor = max(floor, s.floor.Load()) // Bytes omits the copy of a recording that is being finished
+		// The copy of a recording that is being finished must not lower the floor.
+		floor = max(floor, min(s.floor.Load(), (available+2*recorded)/floorShare))
 		limit = min(limit, used+left-headroom)
 	}
 	s.floor.Store(floor)
@@ -97,9 +99,10 @@ func (s *space) reserve() int64 {
 	return min(max(0, floor+min(floor/7, maxHeadroom)-s.used.Load()), maxReserve)
 }
 
-// isNeededByRecording reports whether a recording may run out of space before the next regular sweep.
+// isNeededByRecording reports whether a recording may run out of space before the next regular sweep,
+// which evicts and updates the reserve.
 func (s *space) isNeededByRecording() bool {
-	if s.recordings == nil || s.used.Load() <= s.floor.Load() {
+	if s.recordings == nil {
 		return false
 	}
 	left, shared := s.recordings.Left()
