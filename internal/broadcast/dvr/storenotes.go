@@ -7,12 +7,17 @@ import (
 	"maps"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// noteTimeout is how long a request or an upload waits for a note.
-const noteTimeout = 2 * time.Second
+const (
+	// noteTimeout is how long a request or an upload waits for a note.
+	noteTimeout = 2 * time.Second
+	// busyDelay is the wait while a request and a sweep upload the same note.
+	busyDelay = 20 * time.Millisecond
+)
 
 // storeNotes keeps the raise notes and the marker in the store. New ones do not wait for a sweep, because
 // the registry may be lost before it. The sweep makes up for any failure. It is safe for concurrent use.
@@ -21,7 +26,7 @@ type storeNotes struct {
 	store     *store.Store
 	ownership *ownership
 	log       *slog.Logger
-	turn      semaphore // capacity 1; the store refuses concurrent uploads of one key
+	turn      semaphore // capacity 1; is held while the marker changes
 }
 
 func (n *storeNotes) inTurn(ctx context.Context, change func() error) error {
@@ -50,9 +55,12 @@ func (n *storeNotes) markPrefix(ctx context.Context) {
 }
 
 func (n *storeNotes) putRaise(ctx context.Context, note raiseNote) error {
-	return n.inTurn(ctx, func() error {
-		return putText(ctx, n.store, n.ownership.dir, note.key(), "The room's keep was raised.\n")
-	})
+	for {
+		err := putText(ctx, n.store, n.ownership.dir, note.key(), "The room's keep was raised.\n")
+		if !errors.Is(err, store.ErrBusy) || retry.Sleep(ctx, busyDelay) != nil {
+			return err
+		}
+	}
 }
 
 // update makes the marker and the raise notes match the series that a sweep has left in the store.
