@@ -3,6 +3,7 @@
 package gatewaytest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -16,7 +17,7 @@ import (
 )
 
 // Balancer is a typical HTTP load balancer. It probes each node's /readyz every 100 ms,
-// distributes requests round-robin among the ready nodes, streams bodies without
+// distributes requests round-robin among the ready nodes, streams responses without
 // buffering, and tries the next node if a dial fails. Media does not pass through it.
 type Balancer struct {
 	URL string
@@ -159,9 +160,15 @@ func (b *Balancer) choose(tried map[*backend]bool) *backend {
 // RoundTrip sends a request to a ready node. After a failed dial it tries the next
 // node, which is safe because nothing was sent.
 func (b *Balancer) RoundTrip(r *http.Request) (*http.Response, error) {
-	body := r.Body
-	if body != nil {
-		defer body.Close()
+	// The server closes the request body when the response begins. A transport that was still reading it
+	// would abort that response.
+	var body []byte
+	if r.Body != nil {
+		defer r.Body.Close()
+		var err error
+		if body, err = io.ReadAll(r.Body); err != nil {
+			return nil, err
+		}
 	}
 	tried := map[*backend]bool{}
 	err := errNoNode
@@ -174,7 +181,7 @@ func (b *Balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 		out := r.Clone(r.Context())
 		out.URL.Host = n.member.host + ":8080"
 		if body != nil {
-			out.Body = io.NopCloser(body)
+			out.Body = io.NopCloser(bytes.NewReader(body))
 		}
 		var resp *http.Response
 		resp, err = n.transport.RoundTrip(out)

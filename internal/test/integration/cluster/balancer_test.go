@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -46,6 +47,9 @@ func startBalancedCluster(t *testing.T, count int, options ...func(*gateway.Conf
 }
 
 func (c *balancedCluster) rewrite(r *httputil.ProxyRequest) {
+	if in, err := httpx.Prefetch(r.In); err == nil && r.Out.Body != nil { // see noderpc.Proxy.Forward
+		r.Out.Body = in.Body
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.requests++
