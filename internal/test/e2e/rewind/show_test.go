@@ -147,7 +147,7 @@ func awaitMotion(p harness.Page) {
 func checkFrame(t *testing.T, what string, got, want int) {
 	t.Helper()
 	if got < 0 || max(got-want, want-got) > fps*3/2 {
-		t.Errorf("%s: got the frame %d, want about %d", what, got, want)
+		t.Fatalf("%s: got the frame %d, want about %d", what, got, want) // before the page loses the frames that watch logs
 	}
 }
 
