@@ -1,7 +1,8 @@
 /**
- * Unit tests for the rules of direct calls. unit.js runs them.
+ * Unit tests for direct calls. unit.js runs them.
  * @module
  */
+import { Direct } from '../assets/client/direct/direct.js';
 import { Health, OFF, allows, bestOf, conditionsOf, isPlainOffer, stunServers } from '../assets/client/direct/rules.js';
 
 /** @param {(name: string, got: unknown, want: unknown) => void} equal */
@@ -43,4 +44,28 @@ export function directRules(equal) {
   equal('estimates do not add up', conditionsOf([{ ...flow, estimate: 3000 }, { ...flow, estimate: 2000 }]).uplink, 3000);
   equal('the known uplink holds until an estimate is used up', [2000, 500, 0].map((estimate) => conditionsOf([{ ...flow, estimate }], 3000).uplink), [3000, 500, 400]);
   equal('a short disturbance', bestOf([{ uplink: 9, rtt_ms: 1, loss: 0 }, { uplink: 1, rtt_ms: 900, loss: 1 }]), { uplink: 9, rtt_ms: 1, loss: 0 });
+}
+
+/**
+ * The room's setting is turned off while a report is on its way, and may be on again before the refusal arrives.
+ * @param {(name: string, got: unknown, want: unknown) => void} equal
+ */
+export async function refusedReport(equal) {
+  /** @template T @param {unknown} value @returns {T} */
+  const fake = (value) => /** @type {T} */ (value);
+  const original = window.fetch;
+  for (const isOnAgain of [false, true]) {
+    const call = Object.assign(new EventTarget(), { room: { publications: [], participants: [] }, participantURL: String });
+    const direct = new Direct(fake(call), fake({ events: location.href, token: '' }));
+    const turnOn = () => call.dispatchEvent(new CustomEvent('event', {
+      detail: { type: 'direct.changed', data: { ...OFF, mode: 'direct', reason: null, report_interval_ms: 60000 } },
+    }));
+    window.fetch = () => Promise.resolve(new Response(null, { status: 404 }));
+    turnOn();
+    if (isOnAgain) turnOn();
+    await new Promise((resolve) => { setTimeout(resolve); });
+    equal(`the mode after a refused report, ${isOnAgain ? 'with' : 'without'} a newer plan`, direct.plan.mode, isOnAgain ? 'direct' : 'gateway');
+    direct.stop();
+  }
+  window.fetch = original;
 }

@@ -60,6 +60,7 @@ export async function run() {
   chatLinks(await import('../assets/shared/chat.js'));
   mixInCall(await import('../assets/client/room/roster.js'));
   (await import('./direct.js')).directRules(equal);
+  await (await import('./direct.js')).refusedReport(equal);
   (await import('./charts.js')).charts(equal);
   media(await import('../assets/meet/media.js'));
   callNotices(await import('../assets/meet/notices.js'), await import('../assets/client/problem.js'));

@@ -153,6 +153,7 @@ export class Direct extends EventTarget {
 
   /** @param {object} report @returns {Promise<boolean>} whether the room's owner accepted it */
   async #post(report) {
+    const { plan } = this;
     const url = this.#call.participantURL(new URL('direct/reports', this.#membership.events).href);
     const response = await fetchWithToken(url, this.#membership.token, {
       method: 'POST',
@@ -161,7 +162,8 @@ export class Direct extends EventTarget {
       signal: AbortSignal.timeout(REPORT_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
     }).catch(() => null);
     // The room may have been changed, or moved to an older node, while the event stream was down.
-    if (response && (response.status === 404 || (response.status === 409 && (await problemOf(response)).problem === 'direct-off'))) this.#setPlan(OFF);
+    const isOff = response && (response.status === 404 || (response.status === 409 && (await problemOf(response)).problem === 'direct-off'));
+    if (isOff && plan === this.plan) this.#setPlan(OFF); // a newer plan may have overtaken the response
     return response?.ok ?? false;
   }
 
