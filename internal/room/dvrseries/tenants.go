@@ -18,8 +18,8 @@ func TenantOf(registry *cluster.Node, room string) string {
 	return string(e.Value)
 }
 
-// Tenants assigns each permanent room to the widest tenant that has used it, whoever has created it or
-// turns dvr on later. It is safe for concurrent use.
+// Tenants assigns each permanent room to the tenant with the shortest prefix that has used it. The
+// assignment does not depend on which client creates the room or enables dvr. It is safe for concurrent use.
 type Tenants struct {
 	registry *cluster.Node
 	log      *slog.Logger
