@@ -168,7 +168,8 @@ func TestNoAnswerFromStaleRegistry(t *testing.T) {
 	})
 	t.Run("without a quorum", func(t *testing.T) {
 		t.Parallel()
-		startLaggingCluster(t).checkWithoutQuorum(t)
+		// In real time, the sessions of the first cases may time out while the others are prepared.
+		sim.Run(t, func(t *testing.T) { startLaggingCluster(t).checkWithoutQuorum(t) })
 	})
 }
 
