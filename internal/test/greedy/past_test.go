@@ -88,7 +88,11 @@ func readPast(c *caller) {
 	}
 	request := func(i int) string { return spans[i/pastRequests%len(spans)].request(i) }
 	for i := range pastRequests {
-		c.owner.must(c.t, "GET", request(i), "")
+		// Many publishers can use up the caller's memory before it reads anything.
+		r := c.owner.do(c.ctx, "GET", request(i), "")
+		if err := r.err(); err != nil && (c.size.name != manySmall.name || !strings.Contains(r.body, "short of memory")) {
+			c.t.Fatalf("GET %s: %v", request(i), err)
+		}
 	}
 	c.node.wantExplained(c.t, c.baseline) // before the many requests, whose generous charges could hide something
 	c.open(500, func(ctx context.Context, i int) error { return c.owner.do(ctx, "GET", request(i), "").err() })
