@@ -117,11 +117,15 @@ func TestE2EASpanLeadsIntoTheNext(t *testing.T) {
 	checkFrame(t, "the next span", firstFrameAfter(p, func() {}), later.first)
 	p.WaitText("#replay", "Watch replay")
 
-	p.Click("#open-date")
-	p.SaveScreenshot("rewind-date")
+	// The seek races with the first frame of the playlist, so one pick proves little.
 	at := earlier.From.Add(3 * time.Second).Truncate(time.Second)
-	p.Run(fmt.Sprintf(`void (q('#date-time').value = new Date(%q).toTimeString().slice(0, 8))`, rfc3339(at)), nil)
-	checkFrame(t, "the date picker", firstFrameAfter(p, func() { p.Click("#date-go") }), frameAt(earlier, at))
+	for range 5 {
+		p.Click("#open-date")
+		p.SaveScreenshot("rewind-date")
+		p.Run(fmt.Sprintf(`void (q('#date-time').value = new Date(%q).toTimeString().slice(0, 8))`, rfc3339(at)), nil)
+		checkFrame(t, "the date picker", firstFrameAfter(p, func() { p.Click("#date-go") }), frameAt(earlier, at))
+		p.WaitText("#replay", "Watch replay")
+	}
 
 	// The recordings page passes its token on.
 	p.Visit(s.URL + "/recordings/show#token=owner-key")

@@ -95,6 +95,11 @@ export class HLSPlayer extends EventTarget {
     return true;
   }
 
+  /** The element's time, in seconds, at which hls.js puts the start of a stored playlist. Subclasses override it. */
+  get timelineOffset() {
+    return 0;
+  }
+
   get running() {
     return this.#running !== null;
   }
@@ -271,7 +276,7 @@ export class HLSPlayer extends EventTarget {
       // three segments from the end may lie in the gaps with which a new stream begins.
       ...(this.captions && { lowLatencyMode: false, liveSyncDurationCount: 1 }),
       // The controller of interstitials would return to the start of the playlist after the subclass has chosen a position.
-      ...(!this.live && { maxLiveSyncPlaybackRate: 1, interstitialsController: undefined }),
+      ...(!this.live && { maxLiveSyncPlaybackRate: 1, interstitialsController: undefined, timelineOffset: this.timelineOffset }),
       // No backBufferLength: if hls.js 1.7 trims while it loads parts, it forgets the earlier parts of that
       // segment, and can stall at its end. The browser evicts played media when it needs the space.
       capLevelToPlayerSize: this.#fit,

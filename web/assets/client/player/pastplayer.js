@@ -13,6 +13,7 @@ const END_MARGIN_MS = 2000; // how far the dates of the media may differ from th
 const TICK_MS = 1000;
 const HAVE_FUTURE_DATA = 3; // a readyState
 const HOLD_BACK = 3; // target durations from the end of a growing playlist (RFC 8216 section 6.3.3)
+const START_GAP_S = 1.2; // Chromium skips a gap of up to 1 s at the start of the media
 
 const NOT_STORED = { title: 'This part of the stream is not available.', detail: 'It has expired, or you do not have access to it.', next: 'Choose another time.' };
 const UNREACHABLE = { ...NOT_STORED, detail: 'The server that stores it does not respond.' };
@@ -51,6 +52,11 @@ export class PastPlayer extends HLSPlayer {
 
   get live() {
     return false;
+  }
+
+  /** If there is media at time 0, Chromium may show its first frame before it seeks to the target. A gap prevents that. */
+  get timelineOffset() {
+    return this.#target - this.#playlist.from > 1000 * START_GAP_S ? START_GAP_S : 0;
   }
 
   /** The time of the picture, or of the one that is loading. */
@@ -149,8 +155,10 @@ export class PastPlayer extends HLSPlayer {
   onPlaylist(hls, details) {
     this.#segments = () => (hls.latestLevelDetails ?? details).fragments;
     this.#targetDurationMs = 1000 * details.targetduration;
-    this.#video.currentTime = this.#mediaTime(this.#target); // or the element may show the segment's first frame before it seeks
-    hls.startLoad(this.#mediaTime(this.#target));
+    const [start, offset] = [this.#mediaTime(this.#target), hls.config.timelineOffset ?? 0];
+    this.#video.currentTime = start;
+    // hls.js adds the offset to this position, and ignores a position that is less than the offset.
+    hls.startLoad(Math.max(start - offset, offset));
   }
 
   /** @param {AbortSignal} signal */
