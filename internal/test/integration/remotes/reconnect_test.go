@@ -1,6 +1,7 @@
 package remotes_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,9 +10,13 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-// show is a room in a cluster with a reconnect window of ten minutes, and the outputs that a test checks.
+// longWindow is a reconnect window of which one half outlasts the minute for which an idle room keeps its owner.
+var longWindow = testwait.Size(140*time.Second, 10*time.Minute)
+
+// show is a room in a cluster with a reconnect window of longWindow, and the outputs that a test checks.
 type show struct {
 	t         *testing.T
 	nodes     []fixture.Node // the first owns the room at the start, and the last serves the test's requests
@@ -26,7 +31,7 @@ func startShow(t *testing.T, hasPlayer bool, target func(platform fixture.Node) 
 	t.Helper()
 	drains := func(c *gateway.Config) { c.DrainDeadline = 10 * time.Second }
 	s := &show{t: t, nodes: fixture.StartNodes(t, 3, fixture.WithDialLoopback, fixture.WithDVR, drains)}
-	send(t, s.nodes[0], "POST", "/v1/rooms", `{"name":"yard","hls":true,"reconnect_window":600}`, 201)
+	send(t, s.nodes[0], "POST", "/v1/rooms", fmt.Sprintf(`{"name":"yard","hls":true,"reconnect_window":%.0f}`, longWindow.Seconds()), 201)
 	s.publish(s.nodes[0])
 	if target != nil {
 		s.platform = startPlatform(t)
@@ -126,14 +131,14 @@ func TestReconnectWindow(t *testing.T) {
 					session = s.platformSession()
 				}
 				s.leave()
-				s.wantRunningUntil(5 * time.Minute)
+				s.wantRunningUntil(longWindow / 2)
 				s.publish(s.nodes[1])
 				if target != nil {
 					s.wantMediaIn(session)
 				}
 				s.wantRunning(true)
 				s.leave()
-				s.wantEndAt(10 * time.Minute)
+				s.wantEndAt(longWindow)
 				time.Sleep(62 * time.Second)
 				if owner := s.nodes[2].OwnerOf("yard"); owner != "" {
 					t.Errorf("got the owner %s a minute after the window, want none", owner)
@@ -210,9 +215,9 @@ func TestReconnectWindowKeepsSpan(t *testing.T) {
 		send(t, s.nodes[0], "PATCH", room, `{"dvr":{"keep":3600}}`, 200)
 		time.Sleep(15 * time.Second)
 		s.leave()
-		time.Sleep(150 * time.Second)
+		time.Sleep(longWindow/2 - 5*time.Second)
 		fixture.RequestOK(t, s.nodes[0].Node, "POST", room+"/move", `{"to":"n2"}`)
-		time.Sleep(150 * time.Second)
+		time.Sleep(longWindow/2 - 5*time.Second)
 		s.publish(s.nodes[0])
 		time.Sleep(15 * time.Second)
 		wantOneSpan(true)
