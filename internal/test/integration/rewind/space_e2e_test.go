@@ -36,6 +36,9 @@ func TestE2ERecordingsLeaveTheFloor(t *testing.T) {
 			s := newSiteOn(t, disk)
 			s.fill("demo", operator, 3*time.Second)
 			before := fixture.DVRSpans(t, s.Node, fixture.BearerOf(operator)...)
+			if len(before) == 0 {
+				t.Fatal("the camera has stored nothing")
+			}
 			s.recordUntilFull(rooms)
 			if after := fixture.DVRSpans(t, s.Node, fixture.BearerOf(operator)...); !slices.Equal(after, before) {
 				t.Errorf("%d rooms: got the camera's spans %v, want %v", rooms, after, before)
