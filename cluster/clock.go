@@ -8,7 +8,8 @@ import (
 )
 
 // correctClock takes the log clock back if a leader's wrong clock has left it far ahead. Until that
-// date, every new revocation or entry that expires would otherwise be removed at once.
+// date, every new revocation or entry that expires would otherwise be removed at once. Only the leader
+// calls it: a follower whose clock is behind would add a command to each of its writes.
 func (n *Node) correctClock(ctx context.Context) {
 	var clock int64
 	n.read(func(tx *bbolt.Tx) { clock = int64(getUint(tx, clockKey)) })

@@ -102,7 +102,7 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if k != resetClock {
+	if k != resetClock && (n.port == nil || n.view.isLeader()) {
 		n.correctClock(ctx)
 	}
 	res, err := n.submit(ctx, data, k, req, body)
