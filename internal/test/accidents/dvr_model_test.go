@@ -214,9 +214,10 @@ func (m *model) adopt(room string, keep time.Duration) {
 	settings := m.rooms[room]
 	settings.keep = max(settings.keep, keep)
 	for n := range m.orphans(room) {
-		f := m.frames[n]
-		settings.keep = max(settings.keep, f.keep)
-		if !slices.Contains(settings.series, f.series) {
+		settings.keep = max(settings.keep, m.frames[n].keep)
+	}
+	for _, f := range m.framesOf(room) { // also those that were stored, but never listed
+		if !f.mayBeGone && !slices.Contains(settings.series, f.series) {
 			settings.series = append(slices.Clone(settings.series), f.series)
 		}
 	}
