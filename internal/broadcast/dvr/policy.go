@@ -83,7 +83,7 @@ type terms struct {
 func (p policy) terms(c chunk, now millis) terms {
 	t := terms{ordered: p.erased, keep: c.keep}
 	for _, change := range p.record.Keeps {
-		switch at := millisOf(change.At); {
+		switch at := millisOf(change.DateFor(c.from.time(), now.time())); {
 		case c.from >= at:
 		case change.Lowers():
 			t.keep = min(t.keep, change.To)

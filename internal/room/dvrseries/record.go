@@ -29,6 +29,8 @@ const (
 
 	// maxKeepChanges limits a record. The oldest change is forgotten first, but not what it has erased.
 	maxKeepChanges = 16
+	// spareAhead is how far KeepChange.Spared is set ahead of the clock. It is renewed after half of that.
+	spareAhead = time.Hour
 )
 
 // ID names a series.
@@ -72,6 +74,20 @@ type KeepChange struct {
 	To   int       `json:"to"`
 	// Recovered marks a raise that the registry had lost.
 	Recovered bool `json:"recovered,omitempty"`
+
+	// Original is the date of an order before At was taken back to an earlier clock. Either clock may
+	// have been the wrong one. Spared stays ahead of the earlier clock, so video that is dated between
+	// Spared and Original was stored before the order.
+	Original time.Time `json:"original,omitzero"`
+	Spared   time.Time `json:"spared,omitzero"`
+}
+
+// DateFor returns the date of the change for video that begins at a time.
+func (c KeepChange) DateFor(from, now time.Time) time.Time {
+	if c.Original.IsZero() || now.Before(c.Original) || from.Before(c.Spared) {
+		return c.At
+	}
+	return c.Original
 }
 
 // Lowers reports whether the change orders a deletion.
@@ -116,10 +132,14 @@ func (r *Record) correctClock(now time.Time) (changed bool) {
 	var kept []KeepChange
 	for _, c := range r.Keeps {
 		if c.At.Sub(now) > MaxClockSkew {
-			changed, c.At = true, now.UTC()
+			changed = true
 			if !c.Lowers() {
 				continue
 			}
+			c.At, c.Original = now.UTC(), later(c.Original, c.At)
+		}
+		if now.Before(c.Original) && c.Spared.Sub(now) < spareAhead/2 {
+			changed, c.Spared = true, now.Add(spareAhead).UTC()
 		}
 		kept = append(kept, c)
 	}

@@ -57,6 +57,32 @@ func TestErasureUnderAWrongClockSparesLaterVideo(t *testing.T) {
 	})
 }
 
+func TestLowerKeepOutlastsAClockThatIsBehind(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.runAt(t, 0, func() {
+		s.create(dvrRoom)
+		s.Set(`{"dvr":{"keep":86400}}`)
+		s.show(0)
+	})
+	s.runAt(t, 5*time.Hour, func() { // the deletion waits, because the clock is in doubt
+		s.Set(`{"dvr":{"keep":600}}`)
+		s.Set(`{"dvr":{"keep":86400}}`)
+	})
+	s.runAt(t, -year, func() { time.Sleep(2 * time.Minute) })
+	s.runAt(t, 6*time.Hour, func() { s.wantFrames(operator, "") })
+}
+
+func TestLowerKeepUnderAWrongClockSparesLaterVideo(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.runAt(t, 0, func() { s.create(dvrRoom) })
+	s.runAt(t, 10*time.Hour, func() { s.Set(`{"dvr":{"keep":600}}`) })
+	s.runAt(t, time.Minute, func() { s.Set(`{"dvr":{"keep":86400}}`) })
+	s.runAt(t, 5*time.Hour, func() { s.show(0) })
+	s.runAt(t, 11*time.Hour, func() { s.wantFrames(operator, "0-89") })
+}
+
 // TestRegistryFollowsACorrectedClock stores an entry that expires, as those that name a node's video do.
 func TestRegistryFollowsACorrectedClock(t *testing.T) {
 	t.Parallel()
