@@ -71,8 +71,9 @@ func (g *Guest) LongestGap(of string) time.Duration {
 
 // Swap describes the moment at which a tile's video got another stream.
 type Swap struct {
-	OldIsLive   bool // the connection of the previous stream was still open
-	NewHasFrame bool // the cover was showing a frame of the next one
+	OldIsLive   bool   // the connection of the previous stream was still open
+	NewHasFrame bool   // the cover was showing a frame of the next one
+	Detail      string // the state of the elements and the caller, to explain a failure
 }
 
 // WatchSwaps starts to note the changes of stream in the guest's tile of another's camera. The
@@ -86,6 +87,7 @@ func (g *Guest) WatchSwaps(of string) func() []Swap {
 			swaps.push({
 				oldIsLive: this.srcObject?.getVideoTracks()[0]?.readyState === 'live',
 				newHasFrame: covers.some((cover) => cover.readyState >= cover.HAVE_CURRENT_DATA && cover.videoWidth > 0),
+				detail: JSON.stringify([...tile.querySelectorAll('video')].map(({className, readyState, videoWidth}) => ({className, readyState, videoWidth}))) + new Error().stack,
 			});
 			set.call(this, stream);
 		}});
