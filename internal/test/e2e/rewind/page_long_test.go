@@ -142,3 +142,19 @@ func TestE2EASpanLeadsIntoTheNext(t *testing.T) {
 	viewer.Until(`q('#replay').hidden && q('#past').hidden && location.search === ''`)
 	harness.CheckNoPageErrors(t, p.Page, viewer.Page)
 }
+
+// The browser's own controls set the element's time, and know nothing of the playlist.
+func TestE2EElementSeeksToItsStart(t *testing.T) {
+	s := startShow(t, `"public":false`)
+	stop := s.publish(0)
+	stored := s.awaitStored(1, 20*time.Second)
+	s.end(1, stop)
+	p := s.watch("/play/show?from=" + rfc3339(stored.From.Add(5*time.Second)) + "#token=watch-key")
+	awaitMotion(p)
+	p.Run(`void (q('#video').currentTime = 0)`, nil)
+	p.Until(`!q('#video').seeking`)
+	awaitMotion(p)
+	if attempts := p.Number(`sluice.session.attempts`); attempts != 1 {
+		t.Errorf("got %v attempts, want the first one to play on", attempts)
+	}
+}

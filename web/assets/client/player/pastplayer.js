@@ -14,6 +14,7 @@ const TICK_MS = 1000;
 const HAVE_FUTURE_DATA = 3; // a readyState
 const HOLD_BACK = 3; // target durations from the end of a growing playlist (RFC 8216 section 6.3.3)
 const START_GAP_S = 1.2; // Chromium skips a gap of up to 1 s at the start of the media
+const ROUNDING_S = 0.001; // of the element's time
 
 const NOT_STORED = { title: 'This part of the stream is not available.', detail: 'It has expired, or you do not have access to it.', next: 'Choose another time.' };
 const UNREACHABLE = { ...NOT_STORED, detail: 'The server that stores it does not respond.' };
@@ -169,6 +170,10 @@ export class PastPlayer extends HLSPlayer {
       const programDateTime = video.getStartDate?.().getTime() || this.#playlist.from;
       this.#segments ??= () => [{ start: 0, duration: video.seekable.length > 0 ? video.seekable.end(0) : 0, programDateTime }];
       video.currentTime = this.#mediaTime(this.#target); // hls.js would do so later, and leave the position wrong until then
+    }, { signal });
+    video.addEventListener('seeking', () => { // the browser's own controls can seek into the gap, where nothing plays
+      const start = this.#segments?.()[0]?.start ?? 0;
+      if (video.currentTime < Math.min(start, START_GAP_S) - ROUNDING_S) video.currentTime = start;
     }, { signal });
     video.addEventListener('timeupdate', () => {
       if (this.clip && !video.paused && this.position >= this.clip.to) this.dispatchEvent(new Event('clipend'));
