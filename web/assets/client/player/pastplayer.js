@@ -171,9 +171,10 @@ export class PastPlayer extends HLSPlayer {
       this.#segments ??= () => [{ start: 0, duration: video.seekable.length > 0 ? video.seekable.end(0) : 0, programDateTime }];
       video.currentTime = this.#mediaTime(this.#target); // hls.js would do so later, and leave the position wrong until then
     }, { signal });
+    const offset = this.timelineOffset;
     video.addEventListener('seeking', () => { // the browser's own controls can seek into the gap, where nothing plays
       const start = this.#segments?.()[0]?.start ?? 0;
-      if (video.currentTime < Math.min(start, START_GAP_S) - ROUNDING_S) video.currentTime = start;
+      if (video.currentTime < Math.min(start, offset) - ROUNDING_S) video.currentTime = start;
     }, { signal });
     video.addEventListener('timeupdate', () => {
       if (this.clip && !video.paused && this.position >= this.clip.to) this.dispatchEvent(new Event('clipend'));
