@@ -89,6 +89,7 @@ func (n *Node) apply(ctx context.Context, data []byte) (commitResult, error) {
 	if res := n.checkVersion(data); res.Code != done {
 		return commitResult{Result: res}, nil
 	}
+	n.correctClock(ctx, data)
 	res, index, err := n.proposeOnce(ctx, data)
 	if errors.Is(err, raft.ErrNotLeader) {
 		err = errNotLeader

@@ -69,7 +69,6 @@ func (n *Node) serveWrite(r *http.Request, body []byte) (any, error) {
 	if !n.view.isLeader() {
 		return nil, errNotLeader
 	}
-	n.correctClock(r.Context())
 	d, err := n.apply(r.Context(), body)
 	return d, err
 }

@@ -102,9 +102,6 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if k != resetClock && (n.port == nil || n.view.isLeader()) {
-		n.correctClock(ctx)
-	}
 	res, err := n.submit(ctx, data, k, req, body)
 	n.writes.observe(time.Since(start), err)
 	if err != nil {
@@ -122,6 +119,7 @@ func (n *Node) submit(ctx context.Context, data []byte, k kind, req Request, bod
 		if res := n.checkVersion(data); res.Code == upgrade {
 			return res, nil
 		}
+		n.correctClock(ctx, data)
 		return n.propose(ctx, data)
 	}
 	if req.ID == "" {
