@@ -76,8 +76,8 @@ func (s *supervisor) run(ctx context.Context) {
 	defer s.running.Wait()
 	s.changed.Run(ctx, func(room string) {
 		if s.isWanted(room) {
-			if err := correctErasure(ctx, s.cfg.Node.Registry, room); err != nil { // the next piece tries again
-				s.cfg.Log.Warn("an erasure that is dated in the future hides the room's new DVR video", "room", room, "err", err)
+			if err := correctOrders(ctx, s.cfg.Node.Registry, room); err != nil { // the next piece tries again
+				s.cfg.Log.Warn("an order that is dated in the future may apply to the room's new DVR video", "room", room, "err", err)
 			}
 			if s.claim(room) {
 				s.running.Go(func() { s.keepPackaged(ctx, room) })

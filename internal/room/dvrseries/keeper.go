@@ -148,3 +148,17 @@ func (k *Keeper) tidy(ctx context.Context) (err error) {
 	}
 	return nil
 }
+
+// CorrectClock updates the record of a series that a node is about to write. The node must not leave
+// that to the leader's next pass, because the cluster may stop before it.
+func CorrectClock(ctx context.Context, registry *cluster.Node, id ID) error {
+	stored, _ := registry.Entry(Table, id.key())
+	r, now := decode(stored), time.Now()
+	if !r.correctClock(now) {
+		return nil
+	}
+	e := r.entry(id, now)
+	e.Revision = stored.Revision
+	_, err := registry.PutEntry(ctx, cluster.Request{}, e)
+	return err
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
@@ -80,6 +81,29 @@ func TestLowerKeepUnderAWrongClockSparesLaterVideo(t *testing.T) {
 	s.runAt(t, 10*time.Hour, func() { s.Set(`{"dvr":{"keep":600}}`) })
 	s.runAt(t, time.Minute, func() { s.Set(`{"dvr":{"keep":86400}}`) })
 	s.runAt(t, 5*time.Hour, func() { s.show(0) })
+	s.runAt(t, 11*time.Hour, func() { s.wantFrames(operator, "0-89") })
+}
+
+// TestWriterSparesItsVideoFromAnOrderInTheFuture stops the node before the leader's next pass. Its
+// record is that of a cluster whose clock has just been set back.
+func TestWriterSparesItsVideoFromAnOrderInTheFuture(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.runAt(t, 0, func() { s.create(dvrRoom) })
+	var misdated cluster.Entry
+	s.runAt(t, 10*time.Hour, func() {
+		s.Set(`{"dvr":{"keep":600}}`)
+		s.Set(`{"dvr":{"keep":86400}}`)
+		misdated = s.Node.Registry().Entries(dvrseries.Table, "", "", 0)[0]
+	})
+	s.runAt(t, 5*time.Hour, func() {
+		time.Sleep(time.Second)
+		misdated.Revision = 0
+		if _, err := s.Node.Registry().PutEntry(s.T.Context(), cluster.Request{}, misdated); err != nil {
+			s.T.Fatal(err)
+		}
+		s.show(0)
+	})
 	s.runAt(t, 11*time.Hour, func() { s.wantFrames(operator, "0-89") })
 }
 
