@@ -151,8 +151,7 @@ func TestE2EElementSeeksToItsStart(t *testing.T) {
 	s.end(1, stop)
 	p := s.watch("/play/show?from=" + rfc3339(stored.From.Add(5*time.Second)) + "#token=watch-key")
 	awaitMotion(p)
-	p.Run(`void (q('#video').currentTime = 0)`, nil)
-	p.Until(`!q('#video').seeking`)
+	checkFrame(t, "a seek to 0", firstFrameAfter(p, func() { p.Run(`void (q('#video').currentTime = 0)`, nil) }), stored.first)
 	awaitMotion(p)
 	if attempts := p.Number(`sluice.session.attempts`); attempts != 1 {
 		t.Errorf("got %v attempts, want the first one to play on", attempts)

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,19 @@ func checkLoadsOnce(t *testing.T, what string, p harness.Page, frame int, action
 	}
 }
 
+// logPlaylistsOnFailure logs the media playlists of the latest span if the test fails.
+func (s show) logPlaylistsOnFailure() {
+	var text string
+	for _, uri := range regexp.MustCompile(`[^"\s]+\.m3u8`).FindAllString(s.Call("GET", "/dvr/show/index.m3u8", ""), -1) {
+		text += s.Call("GET", "/dvr/show/"+uri, "")
+	}
+	s.t.Cleanup(func() {
+		if s.t.Failed() {
+			s.t.Log(text)
+		}
+	})
+}
+
 func TestE2EReplayWithLatency(t *testing.T) {
 	s := startShow(t, `"public":true`)
 	stop := s.publish(0)
@@ -94,6 +108,7 @@ func TestE2EReplayOnASlowLinkHasTheStart(t *testing.T) {
 	stop := s.publish(0)
 	stored := s.awaitStored(1, 10*time.Second)
 	s.end(1, stop)
+	s.logPlaylistsOnFailure()
 
 	p := s.through(40*time.Millisecond, 130).watch("/play/show")
 	p.WaitText("#replay", "Watch replay")
