@@ -22,6 +22,10 @@ type Output interface {
 	Unbind(src egress.Source)
 }
 
+// StorageOutput is an Output that only stores packets. They may reach it late and in batches, and the
+// track keeps none for it to request again or to resume at.
+type StorageOutput struct{ Output }
+
 // Follower observes a room on behalf of another node that sends or receives it. An
 // implicit room is not removed while it has a follower.
 type Follower struct {
@@ -174,12 +178,16 @@ func (t *Track) Feed(out Output, after uint64) (stop func()) {
 		}
 	}
 	at := t.addTarget(target{out: out})
-	t.retention.feeds.Add(1)
+	count := &t.retention.feeds
+	if _, ok := out.(StorageOutput); ok {
+		count = &t.retention.storageFeeds
+	}
+	count.Add(1)
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		t.detach(at)
-		t.retention.feeds.Add(-1)
+		count.Add(-1)
 	}
 }
 

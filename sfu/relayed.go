@@ -185,7 +185,23 @@ func (t *Track) Wanted() bool {
 	defer r.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.targets) > 0 || t.awaited.Load() && r.pending.len() > 0 || t.kind == audio && r.speakers.sessions > 0
+	return len(t.targets) > 0 || t.mayGetViewer()
+}
+
+// WantedLive is like Wanted, but ignores each StorageOutput.
+func (t *Track) WantedLive() bool {
+	r := t.claim.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.hasLiveOutput() || t.mayGetViewer()
+}
+
+// mayGetViewer reports whether a viewer may switch to the track at any moment. The room's lock must be held.
+func (t *Track) mayGetViewer() bool {
+	r := t.claim.room
+	return t.awaited.Load() && r.pending.len() > 0 || t.kind == audio && r.speakers.sessions > 0
 }
 
 // Report returns a matching NTP time, on the clock of the publisher's node, and RTP

@@ -30,6 +30,8 @@ const (
 type retention struct {
 	late  atomic.Bool  // a viewer has requested a packet that was older than lateRequest
 	feeds atomic.Int32 // outputs added by Feed, which may resume where they stopped
+	// storageFeeds counts those of type StorageOutput instead. It changes under the room's lock.
+	storageFeeds atomic.Int32
 	// keyframe is the first packet of the keyframe cache, or nil. Audio is kept from its
 	// arrival on, because a recording starts there.
 	keyframe atomic.Pointer[egress.Packet]
@@ -50,12 +52,15 @@ func (r *retention) requested(p *egress.Packet) {
 
 func hasFeed(t *Track) bool { return t.retention.feeds.Load() > 0 }
 
+// hasLiveOutput reports whether an output is no StorageOutput. The track's lock must be held.
+func (t *Track) hasLiveOutput() bool { return len(t.outs) > int(t.retention.storageFeeds.Load()) }
+
 // expire removes the packets that are no longer needed from the ring. It keeps those of
 // the keyframe cache, which new viewers are sent and may request again. The track's lock
 // must be held.
 func (t *Track) expire(now time.Time) {
 	r := &t.retention
-	if now.Before(r.nextExpiry) && (len(t.outs) > 0 || t.cache.keyframe() == r.keyframe.Load()) {
+	if now.Before(r.nextExpiry) && (t.hasLiveOutput() || t.cache.keyframe() == r.keyframe.Load()) {
 		return
 	}
 	r.nextExpiry = now.Add(expiryInterval)
@@ -78,7 +83,7 @@ func (t *Track) expire(now time.Time) {
 		if earlier := r.keyframe.Swap(key); earlier != nil && earlier != key {
 			r.earlierKey = earlier.Arrived
 		}
-		if len(t.outs) > 0 {
+		if t.hasLiveOutput() {
 			r.lastOutput = now
 		}
 		if key != nil {

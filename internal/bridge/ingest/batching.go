@@ -7,7 +7,7 @@ import (
 )
 
 // batchUnwatched returns a write that also lets a reader that can do so read in batches, while
-// nothing takes the frames. Waking for each frame would be most of the cost of such a stream.
+// at most storage takes the frames. Waking for each frame would be most of the cost of such a stream.
 func batchUnwatched(reader bridge.Reader, isUnwatched func() bool, write func(bridge.Frame)) func(bridge.Frame) {
 	r, ok := reader.(bridge.Batcher)
 	if !ok {
@@ -34,13 +34,13 @@ func (st *stream) isUnwatched() bool {
 	return local && st.previous == nil && p.media.isUnwatched()
 }
 
-// isUnwatched reports whether the stream is on air, and has no output or converter.
+// isUnwatched reports whether the stream is on air, and has no live output or converter.
 func (m *media) isUnwatched() bool {
 	if m.claim == nil || m.conversion.current.Load() != nil {
 		return false
 	}
 	for _, t := range []*track{m.video, m.audio, m.original} {
-		if t != nil && t.track.Wanted() {
+		if t != nil && t.track.WantedLive() {
 			return false
 		}
 	}
