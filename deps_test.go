@@ -60,6 +60,8 @@ var mayImport = map[string][]string{
 	"internal/bridge/rtspout":         {"egress", "github.com/bluenviron/gortsplib", "github.com/pion"},
 	"internal/bridge/remote":          {"golang.org/x/crypto"},
 	"internal/media/frameio":          {"recording/matroska", "sfu/bitstream", "egress", "github.com/bluenviron/mediacommon", "github.com/pion"},
+	"internal/media/cmaf":             {"github.com/bluenviron/mediacommon"},
+	"internal/media/playout":          {"github.com/bluenviron/mediacommon"},
 	"internal/media/nalu":             {"github.com/bluenviron/mediacommon"},
 	"internal/broadcast/dvr":          {"recording/mp4"},
 	"internal/broadcast/hls":          {"golang.org/x/time"},

@@ -102,6 +102,6 @@ func TestE2EAudioGetsAPicture(t *testing.T) {
 	s.pusher.cfg.FFmpeg = ffmpeg.New(recordingtest.Program(t), nil)
 	s.publish("main", &stream{codec: frames.Opus, clip: recordingtest.Tone(t).Frames})
 	s.push("rtmp", "")
-	testwait.Eventually(t, "both tracks arrive", func() bool { return len(s.track(true)) > blackGOP && len(s.track(false)) > 50 })
+	testwait.Eventually(t, "both tracks arrive", func() bool { return len(s.track(true)) > 16 && len(s.track(false)) > 50 })
 	s.wantTrack(true, "black")
 }

@@ -93,7 +93,7 @@ func TestClockLearnsTheDepth(t *testing.T) {
 
 // FuzzVideo reads its input as a keyframe, and as the times of the following frames.
 func FuzzVideo(f *testing.F) {
-	_, black := playout.Black(frames.H264)
+	black, _ := playout.NewBlack(frames.Track{Codec: frames.H264}).Picture(0)
 	f.Add(black)
 	f.Add((&stream{bFrames: true, gop: 25}).frame(0, 0))
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 0, 1, 0x67, 0xff, 0xff, 0xff, 0xff, 1})

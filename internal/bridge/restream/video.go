@@ -2,6 +2,7 @@ package restream
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -22,6 +23,9 @@ const (
 	maxGOP = 4200 * time.Millisecond
 )
 
+// size is that of a picture, in pixels.
+type size struct{ width, height int }
+
 // videoTrack joins the frames of successive inputs at keyframes.
 type videoTrack struct {
 	muxed   bool
@@ -30,7 +34,8 @@ type videoTrack struct {
 	format  *bridge.Format
 	clock   videoClock
 	size    size // of the last picture; zero if it is not known
-	blacks  int  // black pictures since the last other one
+	filler  *playout.Black
+	blacks  int // black pictures since the last other one
 
 	gop, lastGOP time.Duration // since the last keyframe, and between the last two, without pauses
 
@@ -107,7 +112,11 @@ func (v *videoTrack) black(muted bool, now time.Duration) (bridge.Frame, bool) {
 		return bridge.Frame{}, false
 	}
 	v.blackened = now
-	data, key := blackPicture(v.size.orDefault(), v.blacks)
+	if v.blacks == 0 {
+		s := cmp.Or(v.size, size{1280, 720}) // every platform takes that
+		v.filler = playout.NewBlack(frames.Track{Codec: frames.H264, Width: s.width, Height: s.height})
+	}
+	data, key := v.filler.Picture(v.blacks)
 	v.blacks++
 	return v.stamp(frame{track: &frames.Track{Codec: frames.H264}, at: now, key: key, gap: key, data: data}), true
 }

@@ -52,8 +52,7 @@ var small = shape{fps: 1, frameSize: 32, codec: frames.H264}
 func (s shape) piece(start time.Time, number int) packager.Piece {
 	position := time.Duration(number) * pieceLength
 	p := packager.Piece{Number: number, Date: start.Add(position), Position: position, Duration: pieceLength, Target: pieceLength}
-	video, _ := playout.Black(s.codec)
-	video = new(*video)
+	video := new(playout.NewBlack(frames.Track{Codec: s.codec}).Track)
 	video.Rate = 90000
 	for _, m := range []packager.Media{{Rendition: "source", Codecs: "avc1.42e01f", Track: *video}, {Rendition: "audio", Codecs: "opus", Track: *playout.OpusTrack()}} {
 		m.Init = []byte("init of " + m.Track.Codec)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/broadcast/hls"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
+	"github.com/sluicemedia/sluice/internal/media/multivariant"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
@@ -47,7 +47,7 @@ func (v View) Index(ctx context.Context, r Range) (*hls.Response, error) {
 		if !r.To.IsZero() {
 			query += "&to=" + w.to.time().Format(dateLayout)
 		}
-		x := packager.Index{Captions: v.room.Captions}
+		x := multivariant.Playlist{Captions: v.room.Captions}
 		for _, u := range usedRenditions(entries) {
 			variant := u.variant(NoKey + "/" + w.streamName() + "/" + u.name + playlistSuffix + query)
 			if u.format.isAudio() {
@@ -269,9 +269,9 @@ func (u *usage) add(e entry, m *media) {
 	}
 }
 
-func (u *usage) variant(uri string) packager.Variant {
+func (u *usage) variant(uri string) multivariant.Variant {
 	average, track := bitrate(u.bytes, u.duration), u.format.Track
-	v := packager.Variant{URI: uri, Codecs: u.format.Codecs, Peak: max(u.peak, average), Average: average, Width: track.Width, Height: track.Height}
+	v := multivariant.Variant{URI: uri, Codecs: u.format.Codecs, Peak: max(u.peak, average), Average: average, Width: track.Width, Height: track.Height}
 	v.FrameRate = max(1, math.Round(float64(u.frames)/u.duration.Seconds()))
 	if u.format.isAudio() {
 		v.Channels = cmp.Or(track.Channels, 2)

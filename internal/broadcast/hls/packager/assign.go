@@ -2,10 +2,12 @@ package packager
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -126,10 +128,7 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*playout.Layer, now
 				}
 			})
 		}
-		if err := s.setCodec(l.Codec); err != nil {
-			return err
-		}
-		s.derived = l.Derived
+		s.codec, s.derived = l.Codec, l.Derived
 		s.aim(p.inputs.open(ctx, l.Track), &p.program, now)
 	}
 	if len(edits) == 0 {
@@ -158,13 +157,13 @@ func (p *pipeline) register() {
 }
 
 func (p *pipeline) addSlot(r *rendition) error {
-	queue, err := newVideoQueue(r.Codec)
-	if err != nil {
-		return err
+	if !cmaf.Carries(r.Codec) {
+		return fmt.Errorf("%w: the video is %s", ErrUnsupported, r.Codec)
 	}
+	queue := newVideoQueue(r.Codec)
 	queue.derived = r.Derived
 	if s := r.last(); s != nil { // enough of the previous node's format to list gaps
-		queue.format = &format{codecs: r.Codecs, width: r.Width, height: r.Height, init: s.Init}
+		queue.format = &cmaf.Format{Codecs: r.Codecs, Init: s.Init, Track: frames.Track{Width: r.Width, Height: r.Height}}
 	}
 	p.slots = append(p.slots, &slot{videoOutput: &videoOutput{videoQueue: queue, rendition: r}})
 	return nil

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
-
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -24,7 +23,7 @@ const (
 // silence for frames that are missing, and drops those that come too late.
 type audioQueue struct {
 	playout.Progress
-	format   *format
+	format   *cmaf.Format
 	rate     int64 // Hz
 	silence  playout.AudioFrame
 	replaced func(time.Duration) // is told of the silence that stands for frames
@@ -33,12 +32,12 @@ type audioQueue struct {
 	stalled  bool                // the last part ended in silence for lack of frames, and none has come since
 
 	frames     []playout.AudioFrame
-	placed     []*fmp4.Sample // the samples from start to end
-	start, end int64          // in ticks
+	placed     []cmaf.Sample // the samples from start to end
+	start, end int64         // in ticks
 }
 
 func newAudioQueue(t *frames.Track, replaced func(time.Duration)) (*audioQueue, error) {
-	f, err := newAudioFormat(t)
+	f, err := cmaf.NewAudioFormat(*t)
 	return &audioQueue{format: f, rate: int64(t.Rate), silence: playout.Silence(t), replaced: replaced}, err
 }
 
@@ -87,7 +86,7 @@ func (q *audioQueue) place(before time.Duration, force bool) {
 		} else if q.stalled || q.flowed {
 			q.replaced(f.Duration)
 		}
-		q.placed = append(q.placed, &fmp4.Sample{Duration: uint32(q.ticks(f.Duration)), Payload: f.Data})
+		q.placed = append(q.placed, cmaf.Sample{Duration: uint32(q.ticks(f.Duration)), Key: true, Data: f.Data})
 		q.end += q.ticks(f.Duration)
 	}
 	q.frames = slices.Delete(q.frames, 0, used)

@@ -11,6 +11,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -34,9 +35,8 @@ func (s *studio) checkShows(name, tag string) {
 	samples, got := h.parts[len(h.parts)-1].samples, "a gap"
 	if len(samples) > 0 {
 		data := samples[len(samples)-1].data
-		black, _ := blackFrame(frames.H264)
 		got = "a repeated picture"
-		if bytes.Equal(data, black.data) {
+		if isBlack(data) {
 			got = ""
 		} else if m := tagPattern.FindSubmatch(data); m != nil {
 			got = string(m[1])
@@ -105,12 +105,12 @@ func TestStreamOutlastsItsRungs(t *testing.T) {
 
 // vp9 sends keyframes with the tag "vp9", and returns their track.
 func (p *publisher) vp9() *sfu.Track {
-	black, _ := blackFrame(frames.VP9)
+	black, _ := playout.NewBlack(frames.Track{Codec: frames.VP9}).Picture(0)
 	track := p.play(&recordingtest.Sender{Clip: &recordingtest.Clip{
-		Codec:  webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP9, ClockRate: videoRate},
-		Frames: slices.Repeat([][]byte{append(bytes.Clone(black.data), "#vp9:0#"...)}, 25),
+		Codec:  webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP9, ClockRate: cmaf.VideoRate},
+		Frames: slices.Repeat([][]byte{append(bytes.Clone(black), "#vp9:0#"...)}, 25),
 	}, Edit: func(_ time.Duration, f *recordingtest.Frame) {
-		f.Offset = 1<<32 - 1 - 9*videoRate/2 // the timestamps of a stream, which its rungs have
+		f.Offset = 1<<32 - 1 - 9*cmaf.VideoRate/2 // the timestamps of a stream, which its rungs have
 	}})
 	time.Sleep(100 * time.Millisecond)
 	return track
@@ -184,7 +184,7 @@ func TestLateTracks(t *testing.T) {
 				p, service := s.announceBoth(), s.transcoder()
 				p.audio("a")
 				time.Sleep(100 * time.Millisecond)
-				checkVariants(t, s.start(), "source 320x180 avc1.42c00c,opus")
+				checkVariants(t, s.start(), "source 320x180 avc1.42c01f,opus")
 				s.run(9 * time.Second)
 				s.checkShows("source", "")
 				p.camera(vp8, 320, service)
@@ -253,11 +253,11 @@ func TestChangeToAnotherCodecOfHLS(t *testing.T) {
 		p, _ := s.onAir(&stream{tag: "v", gop: 25})
 		s.start()
 		p.stop()
-		black, _ := blackFrame(frames.VP9)
+		black, _ := playout.NewBlack(frames.Track{Codec: frames.VP9}).Picture(0)
 		p = s.publish("main", true)
 		p.play(&recordingtest.Sender{Clip: &recordingtest.Clip{
-			Codec:  webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP9, ClockRate: videoRate},
-			Frames: [][]byte{append(bytes.Clone(black.data), "#vp9:0#"...)},
+			Codec:  webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP9, ClockRate: cmaf.VideoRate},
+			Frames: [][]byte{append(bytes.Clone(black), "#vp9:0#"...)},
 		}})
 		s.run(5 * time.Second)
 		s.checkOpen()
@@ -267,7 +267,7 @@ func TestChangeToAnotherCodecOfHLS(t *testing.T) {
 		}
 		s.mute(sfu.Muted{Video: true})
 		s.run(2 * time.Second)
-		if samples := s.of("source").samples(); !bytes.Equal(samples[len(samples)-1].data, black.data) {
+		if samples := s.of("source").samples(); !bytes.Equal(samples[len(samples)-1].data, black) {
 			t.Error("a mute changes the codec")
 		}
 		s.mute(sfu.Muted{})

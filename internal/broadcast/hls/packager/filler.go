@@ -3,6 +3,10 @@ package packager
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
+	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
@@ -15,10 +19,6 @@ const (
 	// replayAfter is how long a picture stands before each segment gets a keyframe for it.
 	replayAfter = 3 * time.Second
 
-	// A GOP can be replayed if it has at most maxReplayFrames, and if the frames after its
-	// keyframe are no larger than the keyframe or than replayBytes.
-	maxReplayFrames = 64
-	replayBytes     = 256 << 10
 	// A part has up to maxReplays replays, if they fit into replayBudget bytes.
 	maxReplays   = 3
 	replayBudget = 128 << 10
@@ -27,33 +27,38 @@ const (
 // filler is the state from which a videoQueue makes parts while no frames arrive. Browsers
 // stop the audio too when the video has a hole, so a gap is the last resort.
 type filler struct {
-	black    frame
-	format   *format       // of the last part; nil before the first
-	idle     time.Duration // length of the parts since the last frame
-	repeater h264Repeater
+	format  *cmaf.Format  // of the last part; nil before the first
+	idle    time.Duration // length of the parts since the last frame
+	still   playout.Still
+	keyTime time.Duration // of the still picture
 
-	gop       []frame // the frames shown since the last keyframe; empty without a picture
-	tail      int     // bytes of gop after the keyframe
-	truncated bool    // gop has only the keyframe, because the rest was too large
+	black       *playout.Black // nil until it is needed after a frame
+	blackFormat *cmaf.Format
+	blacks      int // the black pictures in the open segment
 }
 
 // shown records a frame that went into a part.
 func (s *filler) shown(f frame) {
-	s.format, s.idle = f.format, 0
-	if f.format.sps != nil {
-		s.repeater.observe(f)
-	}
+	s.format, s.idle, s.black = f.format, 0, nil
 	if f.key {
-		s.gop, s.tail, s.truncated = []frame{f}, 0, false
-		return
+		s.keyTime = f.at
 	}
-	if s.truncated || len(s.gop) == 0 {
-		return
+	s.still.Show(f.format.Track.Codec, f.data, f.key)
+}
+
+// prepareBlack returns the format of black. It has the codec and the size of the last picture, so
+// that a mute changes neither the players' decoder nor their layout.
+func (q *videoQueue) prepareBlack() *cmaf.Format {
+	if q.black == nil || q.black.Track.Codec != q.codec {
+		var like frames.Track
+		if q.format != nil {
+			like = q.format.Track
+		}
+		like.Codec = q.codec
+		q.black, q.blacks = playout.NewBlack(like), 0
+		q.blackFormat, _ = cmaf.NewVideoFormat(q.black.Track) // valid for each codec that a slot can have
 	}
-	s.gop, s.tail = append(s.gop, f), s.tail+len(f.data)
-	if len(s.gop) > maxReplayFrames || s.tail > max(len(s.gop[0].data), replayBytes) {
-		s.gop, s.truncated = []frame{s.gop[0]}, true
-	}
+	return q.blackFormat
 }
 
 // fillKind is a way to cover a part without frames.
@@ -69,11 +74,11 @@ const (
 // another rendition.
 func (q *videoQueue) fillKind(alternative bool) fillKind {
 	switch {
-	case q.blank || q.format == nil || q.format == q.black.format:
+	case q.blank || q.format == nil || q.format == q.blackFormat:
 		return fillBlack
-	case alternative && q.derived && (q.idle >= gapAfter || len(q.gop) == 0):
+	case alternative && q.derived && (q.idle >= gapAfter || q.still.IsEmpty()):
 		return fillGap
-	case len(q.gop) == 0:
+	case q.still.IsEmpty():
 		return fillBlack
 	}
 	return fillRepeat
@@ -91,8 +96,15 @@ func (q *videoQueue) fill(kind fillKind, start, end time.Duration, first bool) f
 		return fragment{format: q.format, duration: end - start, filler: true}
 	case fillBlack:
 		q.skipToKey()
-		q.format, q.gop = q.black.format, nil
-		pictures = slices.Repeat([][]frame{{q.black}}, n)
+		q.format, q.still = q.prepareBlack(), playout.Still{}
+		if first {
+			q.blacks = 0
+		}
+		for range n {
+			data, key := q.black.Picture(q.blacks)
+			pictures = append(pictures, []frame{{key: key, data: q.sets.Apply(q.format, data), format: q.format}})
+			q.blacks++
+		}
 	case fillRepeat:
 		pictures = q.repeat(n, first && q.idle >= replayAfter)
 	}
@@ -111,28 +123,24 @@ func (q *videoQueue) fill(kind fillKind, start, end time.Duration, first bool) f
 
 // repeat returns up to n repetitions of the last picture. With key, they start at a keyframe.
 func (q *videoQueue) repeat(n int, key bool) (pictures [][]frame) {
-	if q.format.sps == nil || q.repeater.sps == nil {
+	if q.still.Repeat() == nil {
 		gop := q.replay()
-		return slices.Repeat([][]frame{gop}, max(1, min(n, maxReplays, replayBudget/(len(gop[0].data)+q.tail+1))))
+		return slices.Repeat([][]frame{gop}, max(1, min(n, maxReplays, replayBudget/(q.still.Size()+1))))
 	}
 	if key {
 		pictures, n = [][]frame{q.replay()}, n-1
 	}
-	return append(pictures, slices.Repeat([][]frame{{{data: q.repeater.picture(), format: q.format}}}, n)...)
+	return append(pictures, slices.Repeat([][]frame{{{data: q.still.Repeat(), format: q.format}}}, n)...)
 }
 
-// replay returns the frames from the last keyframe on. Decoding them again restores the
-// decoder's state in any codec. If they are too many, it returns the keyframe alone, and the
-// video resumes at the next one. The frames lose their captions, which players have already shown.
-func (q *videoQueue) replay() []frame {
-	gop := q.gop
-	for i := range gop {
-		gop[i].data = withoutCaptions(q.codec, gop[i].data)
-	}
-	if q.truncated || q.reorder > 0 && len(gop) > 1 {
-		gop = gop[:1]
-		q.shown(gop[0])
+// replay returns the frames of playout.Still.Replay.
+func (q *videoQueue) replay() (gop []frame) {
+	all, isWhole := q.still.Replay(q.reorder > 0)
+	if !isWhole {
 		q.skipToKey()
+	}
+	for i, data := range all {
+		gop = append(gop, frame{key: i == 0, data: data, format: q.format})
 	}
 	return gop
 }

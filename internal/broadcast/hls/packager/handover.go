@@ -17,7 +17,7 @@ const (
 	// maxHandoverPause is the most time that a resumed stream makes up for. It bounds the
 	// effect of a difference between two nodes' clocks.
 	maxHandoverPause = 5 * time.Second
-	// maxPosition keeps the timeline within the range of videoTicks.
+	// maxPosition keeps the timeline within the range of cmaf.VideoTicks.
 	maxPosition = 20 * 365 * 24 * time.Hour
 )
 

@@ -1,11 +1,11 @@
 package packager
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -79,26 +79,20 @@ func (s *inputs) open(ctx context.Context, t *sfu.Track) *input {
 
 // read delivers a track's frames until they end.
 func (s *inputs) read(ctx context.Context, in *input, source playout.Frames) {
-	var described *frames.Track
-	var current *format
+	var describer cmaf.Describer
+	var current *cmaf.Format
 	var formatErr error
-	var rotation int
 	for at, f := range source {
 		track := f.Track
 		d := delivery{from: in, frame: frame{at: at, tick: f.Time, arrived: f.Arrived.Sub(s.Epoch), key: f.Key, data: f.Data}}
 		if track.Kind == "audio" {
 			d.audio = track
-		} else if f.Key && (track != described || f.Rotation != rotation) { // the format can change only at a keyframe
-			rotated := *track
-			rotated.Rotation, rotation = f.Rotation, f.Rotation
-			next, err := newVideoFormat(&rotated)
+		} else if f.Key { // the format can change only at a keyframe
+			next, err := describer.Describe(track, f.Rotation)
 			if err != nil && formatErr == nil {
 				s.log.Warn("HLS cannot carry a video track", "error", err)
 			}
-			described, formatErr = track, err
-			if err != nil || current == nil || !bytes.Equal(next.init, current.init) {
-				current = next
-			}
+			current, formatErr = next, err
 		}
 		d.format, d.err = current, formatErr
 		s.Account.Add(int64(d.size()))

@@ -14,6 +14,7 @@ import (
 	"github.com/bluenviron/gohlslib/v2/pkg/playlist"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/test/hlstest"
 )
 
@@ -156,7 +157,7 @@ func (m *monitor) readSegment(s *playlist.MediaSegment, seen seenSegment, fail f
 }
 
 func (m *monitor) readParts(name string, h *history, sequence int, parts []*playlist.MediaPart, fail func(string, ...any)) {
-	rate := time.Duration(videoRate)
+	rate := time.Duration(cmaf.VideoRate)
 	if name == "audio" {
 		rate = audioRate
 	}

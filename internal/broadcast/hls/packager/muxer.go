@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -207,14 +208,14 @@ func (m *muxer) planFills() (fills map[*videoOutput]fillKind, changed bool) {
 		case v.has(horizon):
 			next = v.frames[0].format
 		default:
-			if m.erased != nil && len(v.gop) > 0 && m.window.epoch.Add(v.gop[0].at).Before(m.erased()) {
-				v.gop = nil // repeating it would store erased frames again
+			if m.erased != nil && m.window.epoch.Add(v.keyTime).Before(m.erased()) {
+				v.still = playout.Still{} // repeating it would store erased frames again
 			}
 			fills[v] = v.fillKind(slices.ContainsFunc(m.video, func(o *videoOutput) bool {
 				return o.active && o.has(horizon) && o.codec == v.codec
 			}))
 			if fills[v] == fillBlack {
-				next = v.black.format
+				next = v.prepareBlack()
 			}
 		}
 		changed = changed || v.format != nil && next != v.format
@@ -242,7 +243,7 @@ func (m *muxer) partEnd(lead *videoOutput) (end time.Duration, last bool) {
 			end, last = at, true
 		}
 	} else if end-m.segmentStart >= idleSegment {
-		last = !slices.ContainsFunc(m.video, func(v *videoOutput) bool { return len(v.gop) > 0 && v.idle < replayAfter })
+		last = !slices.ContainsFunc(m.video, func(v *videoOutput) bool { return !v.still.IsEmpty() && v.idle < replayAfter })
 	}
 	for _, v := range m.video {
 		if !v.active {

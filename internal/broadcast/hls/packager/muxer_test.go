@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/internal/test/hlstest"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -33,10 +34,7 @@ func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs
 	w := newWindow(time.Now().Add(-timelineStart))
 	b := &bench{muxer: &muxer{window: w}, t: t, now: timelineStart, checker: hlstest.Checker{Ordered: true}}
 	for i, codec := range videoCodecs {
-		q, err := newVideoQueue(codec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		q := newVideoQueue(codec)
 		r := &rendition{Name: fmt.Sprint("v", i), Codec: codec}
 		b.video, w.renditions = append(b.video, &videoOutput{videoQueue: q, rendition: r}), append(w.renditions, r)
 	}
@@ -77,7 +75,7 @@ func (b *bench) feed(d time.Duration, size, gop int) {
 	v, data := b.video[0], make([]byte, size)
 	f := v.format
 	if f == nil {
-		f = &format{codecs: "avc1.42e01f", width: 160, height: 80, init: []byte("init")}
+		f = &cmaf.Format{Codecs: "avc1.42e01f", Init: []byte("init"), Track: frames.Track{Width: 160, Height: 80}}
 	}
 	for end := b.now + d; b.now < end; b.step(40 * time.Millisecond) {
 		n := int((b.now - timelineStart) / (40 * time.Millisecond))
@@ -88,7 +86,7 @@ func (b *bench) feed(d time.Duration, size, gop int) {
 // randomVideo is a track whose rate, GOP, delay, format and state change at random.
 type randomVideo struct {
 	*videoOutput
-	format          *format
+	format          *cmaf.Format
 	next            time.Duration // capture time of the next frame
 	interval, delay time.Duration
 	n, gop          int
@@ -100,7 +98,7 @@ func (v *randomVideo) step(r *rand.Rand, now time.Duration) {
 	key := false
 	switch event := r.IntN(700); {
 	case event == 0 || v.format == nil:
-		f := *v.black.format
+		f := *newVideoQueue(v.codec).prepareBlack()
 		v.format, key, v.reorders, v.needKey = &f, true, r.IntN(4) == 0, true
 		v.splice(v.next)
 		fallthrough
@@ -180,7 +178,7 @@ func TestPartWaitsForItsLastAudioFrame(t *testing.T) {
 	t.Parallel()
 	for offset := -audioTolerance; offset <= audioTolerance; offset += 3 * time.Millisecond {
 		b := newBench(t, minTarget, frames.Opus, frames.H264)
-		pictures, video := 0, &format{codecs: "avc1.42e01f", width: 160, height: 80, init: []byte("init")}
+		pictures, video := 0, &cmaf.Format{Codecs: "avc1.42e01f", Init: []byte("init"), Track: frames.Track{Width: 160, Height: 80}}
 		for f, end := b.audio.silence, b.now+5*time.Second; b.now < end; b.step(f.Duration) {
 			if at := timelineStart + time.Duration(pictures)*time.Second/30; at < b.now+200*time.Millisecond { // the video is ahead
 				b.video[0].push(frame{at: at, tick: int64(pictures), arrived: b.now, key: pictures%60 == 0, data: []byte{1}, format: video}, b.now)
@@ -199,8 +197,8 @@ func TestTicksAfterYears(t *testing.T) {
 	const age = 10 * 365 * 24 * time.Hour
 	seconds := int64(age / time.Second)
 	q := audioQueue{rate: audioRate}
-	if videoTicks(age) != seconds*videoRate || q.ticks(age) != seconds*audioRate || q.ticks(q.duration(seconds*audioRate+1)) != seconds*audioRate+1 {
-		t.Errorf("got %d and %d ticks after %v", videoTicks(age), q.ticks(age), age)
+	if cmaf.VideoTicks(age) != seconds*cmaf.VideoRate || q.ticks(age) != seconds*audioRate || q.ticks(q.duration(seconds*audioRate+1)) != seconds*audioRate+1 {
+		t.Errorf("got %d and %d ticks after %v", cmaf.VideoTicks(age), q.ticks(age), age)
 	}
 }
 
@@ -271,7 +269,7 @@ func TestSegmentIsBoundedInBytes(t *testing.T) {
 
 func TestQueueIsBounded(t *testing.T) {
 	t.Parallel()
-	q, _ := newVideoQueue(frames.H264)
+	q := newVideoQueue(frames.H264)
 	data := make([]byte, 1<<20)
 	for n := range 200 {
 		q.push(frame{at: time.Duration(n), tick: int64(n), key: n == 0, data: data}, 0)

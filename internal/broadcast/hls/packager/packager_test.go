@@ -212,8 +212,7 @@ func TestMute(t *testing.T) {
 				t.Errorf("got %d frames after the mute, want 3 s, no gaps and 2 discontinuities:\n%s", after, h.text)
 			}
 		}
-		black, _ := blackFrame("H264")
-		if n := len(slices.DeleteFunc(s.of("source").samples(), func(f seenSample) bool { return !bytes.Equal(f.data, black.data) })); n < 75 {
+		if n := len(slices.DeleteFunc(s.of("source").samples(), func(f seenSample) bool { return !isBlack(f.data) })); n < 75 {
 			t.Errorf("got %d black frames, want those of 5 s", n)
 		}
 		checkVariants(t, s.multivariant(), "source 160x80 avc1.42e01f,opus")
@@ -224,7 +223,7 @@ func TestStartWhileMuted(t *testing.T) {
 	inStudio(t, func(t *testing.T, s *studio) {
 		s.onAir(&stream{tag: "v", gop: 25})
 		s.mute(sfu.Muted{Video: true})
-		checkVariants(t, s.start(), "source 160x80 avc1.42c00c,opus")
+		checkVariants(t, s.start(), "source 160x80 avc1.42c01f,opus")
 		s.mute(sfu.Muted{})
 		s.run(4 * time.Second)
 		s.checkComplete(s.of("source").tagged("v"), 50)

@@ -66,13 +66,13 @@ func (p Piece) Size() (size int) {
 func (s *segment) addFrames(f fragment, end int) {
 	offset, decodingTime := end, f.start
 	for _, sample := range f.samples {
-		offset -= len(sample.Payload)
+		offset -= len(sample.Data)
 	}
 	for _, sample := range f.samples {
-		s.frames = append(s.frames, Frame{Offset: offset, Size: len(sample.Payload), Time: decodingTime + int64(sample.PTSOffset), Key: !sample.IsNonSyncSample})
-		offset, decodingTime = offset+len(sample.Payload), decodingTime+int64(sample.Duration)
+		s.frames = append(s.frames, Frame{Offset: offset, Size: len(sample.Data), Time: decodingTime + int64(sample.Offset), Key: sample.Key})
+		offset, decodingTime = offset+len(sample.Data), decodingTime+int64(sample.Duration)
 	}
-	s.format, s.hasPicture = f.format, s.hasPicture || !f.filler && f.format.width > 0
+	s.format, s.hasPicture = f.format, s.hasPicture || !f.filler && f.format.Track.Width > 0
 }
 
 // joiner joins segments into pieces. It belongs to the packager's goroutine.
@@ -93,7 +93,7 @@ func (j *joiner) add(w *window, start, end time.Duration) {
 		if s := r.last(); s != nil && s.Sequence == w.sequence-1 && len(s.Data) > 0 && len(s.frames) > 0 {
 			next.OffAir = next.OffAir && !s.hasPicture
 			next.Media = append(next.Media, Media{
-				Rendition: r.Name, Hidden: r.Hidden, Codecs: s.format.codecs, Track: s.format.track, Init: s.format.init,
+				Rendition: r.Name, Hidden: r.Hidden, Codecs: s.format.Codecs, Track: s.format.Track, Init: s.format.Init,
 				Segments: [][]byte{s.Data}, Size: len(s.Data), Frames: s.frames,
 			})
 			s.frames, s.format = nil, nil

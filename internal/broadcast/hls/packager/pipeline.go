@@ -106,10 +106,7 @@ func (p *pipeline) run(ctx context.Context) error {
 // queuedBytes returns the size of the frames that wait for a part or are kept for a replay.
 func (p *pipeline) queuedBytes() (size int) {
 	for _, s := range p.slots {
-		size += s.bytes
-		if len(s.gop) > 0 {
-			size += s.gop[0].size() + s.tail
-		}
+		size += s.bytes + s.still.Size()
 	}
 	return size
 }

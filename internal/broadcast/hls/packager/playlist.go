@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/multivariant"
 )
 
 const (
@@ -91,7 +93,7 @@ func appendSegment(b []byte, s *segment, withParts bool) []byte {
 
 // renderMultivariant returns the multivariant playlist, or nil while no variant is playable.
 func (w *window) renderMultivariant() []byte {
-	index := Index{Captions: w.captions}
+	index := multivariant.Playlist{Captions: w.captions}
 	hasVideo := false
 	for _, r := range w.renditions {
 		hasVideo = hasVideo || !r.Audio
@@ -111,13 +113,26 @@ func (w *window) renderMultivariant() []byte {
 }
 
 // describe returns what the multivariant playlist says about a rendition.
-func (w *window) describe(r *rendition) Variant {
+func (w *window) describe(r *rendition) multivariant.Variant {
 	peak, average := r.rates()
-	v := Variant{URI: w.generation + "/" + r.Name + playlistSuffix, Codecs: r.Codecs, Peak: max(peak, r.Bitrate), Average: average}
+	v := multivariant.Variant{URI: w.generation + "/" + r.Name + playlistSuffix, Codecs: r.Codecs, Peak: max(peak, r.Bitrate), Average: average}
 	if r.Audio {
 		v.Channels = r.audioFormat().Channels
 	} else {
 		v.Width, v.Height, v.FrameRate = r.Width, r.Height, r.frameRate()
 	}
 	return v
+}
+
+// setCaptions sets the language of the captions that the multivariant playlist declares.
+func (w *window) setCaptions(language string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if language == w.captions {
+		return
+	}
+	w.captions, w.stale = language, true
+	if b := w.renderMultivariant(); b != nil {
+		w.multivariant = b
+	}
 }

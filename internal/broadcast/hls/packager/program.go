@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -20,9 +21,5 @@ func (p *program) layers(preferRepair bool) []*playout.Layer {
 	if preferRepair && p.HasRepair() {
 		return p.Rungs
 	}
-	return slices.DeleteFunc(slices.Concat(p.Sources, p.Rungs), func(l *playout.Layer) bool { return !fitsMP4(l.Codec) })
-}
-
-func fitsMP4(videoCodec string) bool {
-	return slices.Contains([]string{frames.H264, frames.H265, frames.AV1, frames.VP9}, videoCodec)
+	return slices.DeleteFunc(slices.Concat(p.Sources, p.Rungs), func(l *playout.Layer) bool { return !cmaf.Carries(l.Codec) })
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/aac"
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 )
 
 // The fields of these types are exported for the encoding of a Handover.
@@ -54,7 +55,7 @@ type segment struct {
 	open [][]byte
 
 	// Only a window with keepsFrames sets these, for the joiner.
-	format     *format
+	format     *cmaf.Format
 	frames     []Frame
 	hasPicture bool // some video is the publisher's
 }
@@ -81,6 +82,15 @@ type part struct {
 	Duration    time.Duration
 	From, To    int // range in the segment's Data
 	Independent bool
+}
+
+// fragment is the content of one part.
+type fragment struct {
+	format   *cmaf.Format // a rendition has a discontinuity wherever the pointer changes
+	start    int64        // decoding time in the track's ticks
+	duration time.Duration
+	samples  []cmaf.Sample // none for a gap
+	filler   bool          // the samples are not the publisher's
 }
 
 // openSize returns the bytes of the open segment, or 0 if there is none.

@@ -143,7 +143,7 @@ func TestVP8MutedAtStart(t *testing.T) {
 		p, _ := s.onAir(source)
 		s.mute(sfu.Muted{Video: true})
 		s.transcode(p, source)
-		checkVariants(t, s.start(), "source 320x180 avc1.42c00c,opus")
+		checkVariants(t, s.start(), "source 320x180 avc1.42c01f,opus")
 		s.mute(sfu.Muted{})
 		s.run(6 * time.Second)
 		s.checkComplete(s.of("source").tagged("t160"), 75)

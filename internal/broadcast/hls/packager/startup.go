@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -136,7 +137,7 @@ func (p *pipeline) checkTracks() error {
 
 // blackCodec returns the codec in which players will get the video that has no layer yet.
 func (p *pipeline) blackCodec() string {
-	if !fitsMP4(p.program.VideoCodec) || p.cfg.CanTranscode != nil && p.cfg.CanTranscode(p.program.Publication) {
+	if !cmaf.Carries(p.program.VideoCodec) || p.cfg.CanTranscode != nil && p.cfg.CanTranscode(p.program.Publication) {
 		return frames.H264
 	}
 	return p.program.VideoCodec

@@ -4,8 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
-
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 )
 
@@ -19,7 +18,7 @@ const (
 	cutTolerance = 10 * time.Millisecond
 	// squeezeTicks is the duration of a frame that came after its part was published.
 	// Later frames depend on it, so it is shown briefly instead of being dropped.
-	squeezeTicks = videoRate / 1000
+	squeezeTicks = cmaf.VideoRate / 1000
 	// minFrameStep keeps frames in order when a track's clock is corrected.
 	minFrameStep = 100 * time.Microsecond
 )
@@ -31,13 +30,13 @@ type frame struct {
 	arrived time.Duration
 	key     bool
 	data    []byte
-	format  *format
+	format  *cmaf.Format
 }
 
 // size returns the bytes that a frame keeps in memory. Each keyframe may have a format of its own.
 func (f frame) size() int {
 	if f.key && f.format != nil {
-		return len(f.data) + len(f.format.init) + len(f.format.track.Config)
+		return len(f.data) + f.format.Size()
 	}
 	return len(f.data)
 }
@@ -56,6 +55,7 @@ type frameTime struct {
 type videoQueue struct {
 	playout.Progress
 	filler
+	sets cmaf.SetFilter
 
 	codec   string // of the layer shown, and of black
 	derived bool   // a transcoder makes the frames
@@ -69,19 +69,7 @@ type videoQueue struct {
 	reorder int         // the most frames that were sent before, and are shown after, another
 }
 
-func newVideoQueue(codec string) (*videoQueue, error) {
-	q := &videoQueue{needKey: true}
-	return q, q.setCodec(codec)
-}
-
-// setCodec makes black pictures of a codec, so that a mute does not change the players' decoder.
-func (q *videoQueue) setCodec(codec string) (err error) {
-	if codec != q.codec {
-		q.codec = codec
-		q.black, err = blackFrame(codec)
-	}
-	return err
-}
+func newVideoQueue(codec string) *videoQueue { return &videoQueue{codec: codec, needKey: true} }
 
 // push adds the next frame in decoding order.
 func (q *videoQueue) push(f frame, now time.Duration) {
@@ -221,9 +209,11 @@ func (q *videoQueue) take(start, end time.Duration) fragment {
 			break
 		}
 	}
-	n = max(1, min(n, q.sameFormat(), int(videoTicks(end)-videoTicks(start))))
+	n = max(1, min(n, q.sameFormat(), int(cmaf.VideoTicks(end)-cmaf.VideoTicks(start))))
 	part := newVideoFragment(q.frames[:n], q.times[:n], start, end)
-	for _, f := range q.frames[:n] {
+	for i, f := range q.frames[:n] {
+		f.data = q.sets.Apply(f.format, f.data)
+		part.samples[i].Data = f.data
 		q.shown(f)
 	}
 	q.drop(n)
@@ -235,23 +225,21 @@ func (q *videoQueue) take(start, end time.Duration) fragment {
 func newVideoFragment(frames []frame, times []time.Duration, start, end time.Duration) fragment {
 	n := len(frames)
 	dts := make([]int64, n+1)
-	dts[0], dts[n] = videoTicks(start), videoTicks(end)
+	dts[0], dts[n] = cmaf.VideoTicks(start), cmaf.VideoTicks(end)
 	step := (dts[n] - dts[0]) / int64(n)
 	if times[n-1] >= start { // otherwise the whole stream is late, and keeps its pace
 		step = min(step, squeezeTicks)
 	}
 	for i := 1; i < n; i++ {
-		dts[i] = min(max(videoTicks(times[i]), dts[i-1]+step), dts[n]-int64(n-i)*step)
+		dts[i] = min(max(cmaf.VideoTicks(times[i]), dts[i-1]+step), dts[n]-int64(n-i)*step)
 	}
-	part := fragment{format: frames[0].format, start: dts[0], duration: end - start, samples: make([]*fmp4.Sample, n)}
+	part := fragment{format: frames[0].format, start: dts[0], duration: end - start, samples: make([]cmaf.Sample, n)}
 	for i, f := range frames {
-		pts := videoTicks(f.at)
+		pts := cmaf.VideoTicks(f.at)
 		if j, ok := slices.BinarySearch(times, f.at); ok {
 			pts = dts[j]
 		}
-		part.samples[i] = &fmp4.Sample{
-			Duration: uint32(dts[i+1] - dts[i]), PTSOffset: int32(pts - dts[i]), IsNonSyncSample: !f.key, Payload: f.data,
-		}
+		part.samples[i] = cmaf.Sample{Duration: uint32(dts[i+1] - dts[i]), Offset: int32(pts - dts[i]), Key: f.key, Data: f.data}
 	}
 	return part
 }

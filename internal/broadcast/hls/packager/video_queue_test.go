@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -15,12 +16,9 @@ func TestBFramesKeepTheirOrderWhenTheClockIsCorrected(t *testing.T) {
 	order := []int64{0, 3, 1, 2, 6, 4, 5, 9, 7, 8, 12, 10, 11, 15, 13, 14}
 	for _, correction := range []time.Duration{-300 * time.Millisecond, -50 * time.Millisecond, 300 * time.Millisecond} {
 		for first := 1; first < len(order); first++ {
-			q, err := newVideoQueue(frames.H264)
-			if err != nil {
-				t.Fatal(err)
-			}
+			q := newVideoQueue(frames.H264)
 			for i, n := range order {
-				f := frame{at: timelineStart + time.Duration(n)*interval, tick: n * videoRate / 30, key: n == 0}
+				f := frame{at: timelineStart + time.Duration(n)*interval, tick: n * cmaf.VideoRate / 30, key: n == 0}
 				if i >= first {
 					f.at += correction
 				}

@@ -11,9 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
-
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 )
 
 const (
@@ -85,7 +84,7 @@ type window struct {
 	hints           map[string]bool // names of the parts that come next
 	playlists       map[string][]byte
 	multivariant    []byte // nil until the stream is playable
-	captions        string // as in Index
+	captions        string // as in multivariant.Playlist
 	stale           bool   // multivariant must be rendered again
 	writeErr        error
 	ended           bool          // the playlists have EXT-X-ENDLIST
@@ -159,25 +158,22 @@ func (w *window) add(r *rendition, at time.Duration, f fragment) {
 		w.addSegment(r, s, f.format)
 	}
 	if !f.filler || r.Codecs == "" {
-		r.Codecs = f.format.codecs
+		r.Codecs = f.format.Codecs
 	}
 	if !f.filler || r.Width == 0 {
-		r.Width, r.Height = f.format.width, f.format.height
+		r.Width, r.Height = f.format.Track.Width, f.format.Track.Height
 	}
 	r.Parts++
 	p := part{Name: w.partName(r, r.Parts), Duration: f.duration, From: s.size(), To: s.size()}
 	var data []byte
 	if len(f.samples) > 0 {
-		w.charge(2 * f.maxSize()) // the library also copies the samples
-		var err error
-		data, err = f.marshal(r.Parts)
-		if err != nil {
-			w.writeErr = fmt.Errorf("writing a part of %s: %w", r.Name, err)
-		}
+		boxes := cmaf.Fragment{Number: r.Parts, Start: f.start, Samples: f.samples}
+		w.charge(boxes.Size())
+		data = boxes.Bytes()
 		w.bytes += len(data)
-		p.To, p.Independent = p.From+len(data), slices.ContainsFunc(f.samples, func(s *fmp4.Sample) bool { return !s.IsNonSyncSample })
+		p.To, p.Independent = p.From+len(data), slices.ContainsFunc(f.samples, func(s cmaf.Sample) bool { return s.Key })
 		w.objects[p.Name] = object{s, len(s.Parts)}
-		if w.keepsFrames && err == nil {
+		if w.keepsFrames {
 			s.addFrames(f, p.To)
 		}
 	}
@@ -186,16 +182,16 @@ func (w *window) add(r *rendition, at time.Duration, f fragment) {
 }
 
 // addSegment names a segment and appends it to a rendition.
-func (w *window) addSegment(r *rendition, s *segment, f *format) {
+func (w *window) addSegment(r *rendition, s *segment, f *cmaf.Format) {
 	s.Name = w.name(r, strconv.Itoa(s.Sequence), ".m4s")
-	s.InitName, s.Init = w.name(r, "i"+strconv.Itoa(s.Discontinuity), ".mp4"), f.init
+	s.InitName, s.Init = w.name(r, "i"+strconv.Itoa(s.Discontinuity), ".mp4"), f.Init
 	r.Segments = append(r.Segments, s)
 	w.objects[s.InitName] = object{s, initSection}
 }
 
 // addLeadingGaps gives a new rendition, whose media starts at a time, a playlist of full length.
 // Its gaps are those of the renditions before it, so that all agree on every segment.
-func (w *window) addLeadingGaps(r *rendition, at time.Duration, f *format) {
+func (w *window) addLeadingGaps(r *rendition, at time.Duration, f *cmaf.Format) {
 	var earlier []*segment
 	if i := slices.IndexFunc(w.renditions, func(o *rendition) bool { return len(o.Segments) > 0 }); i >= 0 {
 		earlier = w.renditions[i].Segments

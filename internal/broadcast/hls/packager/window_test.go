@@ -7,8 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
-
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -16,7 +15,7 @@ import (
 func TestWindowIsBoundedWhileCatchingUp(t *testing.T) {
 	w, r := newWindow(time.Now()), &rendition{Name: "source"}
 	w.renditions, w.maxBytes = []*rendition{r}, 10<<10
-	f := fragment{format: &format{}, duration: defaultPart, samples: []*fmp4.Sample{{Payload: make([]byte, 1<<10)}}}
+	f := fragment{format: &cmaf.Format{}, duration: defaultPart, samples: []cmaf.Sample{{Key: true, Data: make([]byte, 1<<10)}}}
 	peak := 0
 	err := w.update(func() {
 		for i := range 100 {

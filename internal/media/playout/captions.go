@@ -1,4 +1,4 @@
-package packager
+package playout
 
 import (
 	"bytes"
@@ -10,19 +10,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/nalu"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
-
-// setCaptions sets the language of the captions that the multivariant playlist declares.
-func (w *window) setCaptions(language string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if language == w.captions {
-		return
-	}
-	w.captions, w.stale = language, true
-	if b := w.renderMultivariant(); b != nil {
-		w.multivariant = b
-	}
-}
 
 // withoutCaptions returns a frame of a codec without the captions in its SEI units. It does not
 // modify data, and returns it if there is nothing to remove or the frame is malformed.

@@ -1,4 +1,4 @@
-package packager
+package playout
 
 import (
 	bitio "github.com/bluenviron/mediacommon/v2/pkg/bits"
@@ -21,12 +21,12 @@ type h264Repeater struct {
 }
 
 // observe reads the first slice header of a frame (H.264 section 7.3.3).
-func (r *h264Repeater) observe(f frame) {
-	if f.key {
-		r.sps = f.format.sps
+func (r *h264Repeater) observe(data []byte, key bool) {
+	if key {
+		r.sps = lastSPS(data)
 	}
 	s := r.sps
-	header, slice := firstSlice(f.data)
+	header, slice := firstSlice(data)
 	if s == nil || slice == nil || !s.FrameMbsOnlyFlag || s.SeparateColourPlaneFlag || s.PicOrderCntType == 1 ||
 		s.MaxNumRefFrames == 0 || s.Log2MaxFrameNumMinus4 > 12 || s.Log2MaxPicOrderCntLsbMinus4 > 12 {
 		r.sps = nil
@@ -47,10 +47,24 @@ func (r *h264Repeater) observe(f frame) {
 	if s.PicOrderCntType == 0 {
 		size := int(s.Log2MaxPicOrderCntLsbMinus4 + 4)
 		order, _ := bitio.ReadBits(slice, &pos, size)
-		if f.key || (order-r.order)&(1<<size-1) < 1<<(size-1) {
+		if key || (order-r.order)&(1<<size-1) < 1<<(size-1) {
 			r.order = order
 		}
 	}
+}
+
+// lastSPS returns the newest SPS in a keyframe, or nil if it cannot be parsed.
+func lastSPS(data []byte) (sps *h264.SPS) {
+	for nal, rest, _ := nalu.Cut(data); len(nal) > 0; nal, rest, _ = nalu.Cut(rest) {
+		if nalu.H264Type(nal) != h264.NALUTypeSPS {
+			continue
+		}
+		sps = new(h264.SPS)
+		if sps.Unmarshal(nal) != nil {
+			return nil
+		}
+	}
+	return sps
 }
 
 // firstSlice returns the NAL unit header and the first bytes of a frame's first slice.

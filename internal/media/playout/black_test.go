@@ -1,4 +1,4 @@
-package restream
+package playout
 
 import (
 	"os"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/media/nalu"
+	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -14,9 +15,10 @@ func TestBlackPicturesDecode(t *testing.T) {
 	t.Parallel()
 	const pictures = blackGOP + 2
 	for _, s := range []size{{16, 16}, {16, 64}, {64, 16}, {854, 482}} {
+		black := NewBlack(frames.Track{Codec: frames.H264, Width: s.width, Height: s.height})
 		var stream []byte
 		for n := range pictures {
-			data, _ := blackPicture(s, n)
+			data, _ := black.Picture(n)
 			for unit, rest, ok := nalu.Cut(data); ok; unit, rest, ok = nalu.Cut(rest) {
 				stream = append(append(stream, nalu.StartCode...), unit...)
 			}

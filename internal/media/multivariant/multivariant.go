@@ -1,4 +1,5 @@
-package packager
+// Package multivariant renders the multivariant playlists of live HLS and of DVR.
+package multivariant
 
 import (
 	"cmp"
@@ -18,14 +19,14 @@ const (
 	startBitrate, startTolerance = 2_000_000, 100_000
 )
 
-// Index is the content of a multivariant playlist.
-type Index struct {
+// Playlist is the content of a multivariant playlist.
+type Playlist struct {
 	Video    []Variant
 	Audio    *Variant // nil without audio
 	Captions string   // the language of the CEA-608 channel CC1 in the video; "" without captions
 }
 
-// Variant describes a rendition in an Index.
+// Variant describes a rendition in a Playlist.
 type Variant struct {
 	URI           string
 	Codecs        string // as in RFC 6381
@@ -38,10 +39,10 @@ type Variant struct {
 func (v Variant) isH264() bool { return strings.HasPrefix(v.Codecs, "avc1") }
 
 // Render sorts x.Video and returns the playlist. x must have video or audio.
-func (x Index) Render() []byte {
-	b := []byte(playlistHeader)
+func (x Playlist) Render() []byte {
+	b := []byte("#EXTM3U\n#EXT-X-VERSION:6\n")
 	if len(x.Video) == 0 {
-		return Index{}.appendVariant(b, *x.Audio)
+		return Playlist{}.appendVariant(b, *x.Audio)
 	}
 	x.sortVideo()
 	if x.Audio != nil {
@@ -58,7 +59,7 @@ func (x Index) Render() []byte {
 
 // sortVideo orders the variants by size, with H264 first, which all players decode. Native players
 // start with the first variant, so the H264 one nearest to startBitrate goes before the others.
-func (x Index) sortVideo() {
+func (x Playlist) sortVideo() {
 	rank := func(v Variant) int {
 		if v.isH264() {
 			return v.Width * v.Height
@@ -80,14 +81,14 @@ func (x Index) sortVideo() {
 }
 
 // withAudio adds the codec and the bit rates of the separate audio rendition, if any, to v.
-func (x Index) withAudio(v Variant) Variant {
+func (x Playlist) withAudio(v Variant) Variant {
 	if a := x.Audio; a != nil {
 		v.Codecs, v.Peak, v.Average = v.Codecs+","+a.Codecs, v.Peak+a.Peak, v.Average+a.Average
 	}
 	return v
 }
 
-func (x Index) appendVariant(b []byte, v Variant) []byte {
+func (x Playlist) appendVariant(b []byte, v Variant) []byte {
 	v = x.withAudio(v)
 	b = fmt.Appendf(b, "#EXT-X-STREAM-INF:BANDWIDTH=%d,AVERAGE-BANDWIDTH=%d,CODECS=%q", v.Peak+v.Peak/100*bandwidthMargin, v.Average, v.Codecs)
 	if v.Channels == 0 {

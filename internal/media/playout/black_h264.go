@@ -1,4 +1,4 @@
-package restream
+package playout
 
 import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	macroblockSize = 16
+	baselineProfile = 66
+	macroblockSize  = 16
 	// blackGOP is the number of black pictures from one keyframe to the next. frame_num has four bits.
 	blackGOP = 16
 	// maxBlackSide limits the size that a publisher can make the node generate.
@@ -17,14 +18,6 @@ const (
 
 // size is that of a picture, in pixels.
 type size struct{ width, height int }
-
-// orDefault returns 720p, which every platform takes, for a size that is unknown or too large.
-func (s size) orDefault() size {
-	if min(s.width, s.height) <= 0 || max(s.width, s.height) > maxBlackSide {
-		return size{1280, 720}
-	}
-	return s
-}
 
 // blackPicture returns picture n of black Baseline H264. It needs no encoder. An odd side is rounded up.
 func blackPicture(s size, n int) (data []byte, key bool) {
