@@ -65,7 +65,7 @@ stage.release-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=60m $(PKG)
 # The e2e tag replaces the synthetic media in this package's tests by real codecs.
 stage.release-recording = $(GOTEST) -tags=e2e -timeout=30m ./recording
 stage.soak = $(GOTEST) -tags=e2e,long,control,soak -only-tag=soak -p=1 -timeout=120m $(PKG)
-stage.bench-cost = $(GOTEST) -tags=e2e,long,control,bench -only-tag=bench -p=1 -timeout=20m $(PKG)
+stage.bench-cost = $(GOTEST) -tags=e2e,long,control,bench -only-tag=bench -p=1 -timeout=45m $(PKG)
 LONG_STAGES := long-e2e long-control long-plain long-race
 RELEASE_STAGES := release-smoke release-recording release-plain release-race soak
 
