@@ -91,7 +91,7 @@ func openSRT(g *Gateway) (feature, error) {
 	}
 	l, err := srt.Listen(srt.Config{
 		Address: withDefaultHost(g.cfg.SRT, g.http.Addr()), Latency: g.cfg.SRTLatency, Passphrase: passphrase, Pending: &g.pending, Log: g.log,
-		DefaultStreamID: g.cfg.SRTDefaultStreamID,
+		DefaultStreamID: g.cfg.SRTDefaultStreamID, Env: g.cfg.Env,
 		WrongPassphrase: func(from netip.Addr) bool {
 			status, _ := g.api.Refuse(bridge.SRT, session.RolePublisher, "", from, problem.Newf("unauthorized", "The passphrase is wrong."))
 			return status == http.StatusTooManyRequests

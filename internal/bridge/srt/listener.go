@@ -14,6 +14,7 @@ import (
 	"github.com/datarhei/gosrt/packet"
 	"golang.org/x/time/rate"
 
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -43,6 +44,7 @@ type Config struct {
 	// If it is nil, the listener has a set of its own.
 	Pending *pending.Set
 	Log     *slog.Logger // may be nil
+	Env     *env.Env     // nil for the system's network
 }
 
 // Listener accepts encoders on a UDP port.
@@ -71,16 +73,25 @@ func Listen(c Config) (*Listener, error) {
 	if err := checkPassphrase(c.Passphrase); err != nil {
 		return nil, err
 	}
-	socket, err := net.ListenPacket("udp", c.Address)
+	socket, err := c.openSocket()
 	if err != nil {
 		return nil, fmt.Errorf("listen for SRT: %w", err)
 	}
-	l, err := newListener(socket.(*net.UDPConn), c)
+	l, err := newListener(socket, c)
 	if err != nil {
 		_ = socket.Close()
 		return nil, fmt.Errorf("listen for SRT: %w", err)
 	}
 	return l, nil
+}
+
+func (c Config) openSocket() (udp.Socket, error) {
+	address, err := net.ResolveUDPAddr("udp", c.Address)
+	if err != nil {
+		return nil, err
+	}
+	at := address.AddrPort()
+	return c.Env.ListenUDP("udp", netip.AddrPortFrom(at.Addr().Unmap(), at.Port()))
 }
 
 func newListener(socket udp.Socket, c Config) (*Listener, error) {
