@@ -30,7 +30,7 @@ FUZZTIME ?= 10s
 GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # The race detector multiplies the cost of these and has little to find in them: codecs,
 # simulations, test tools, and tables of sequential requests. long-race covers them.
-PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/test/accidents ./internal/test/compat ./internal/test/doctest ./internal/test/greedy \
+PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/test/accidents ./internal/test/compat ./internal/test/doctest ./internal/test/fidelity ./internal/test/greedy \
 	./internal/test/integration/api ./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
 # The slowest packages start first.
 RACE_PKG = $(if $(filter ./...,$(PKG)),./cluster ./session $(filter-out $(PLAIN_PKG),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))

@@ -18,9 +18,9 @@ package accidents
 import (
 	"flag"
 	"fmt"
-	"strconv"
-	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 var (
@@ -58,30 +58,11 @@ func TestAccidents(t *testing.T) {
 	// Any credentials will do, because simstore signs each request again.
 	t.Setenv("AWS_ACCESS_KEY_ID", "accidents")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "accidents")
-	for _, seed := range parseSeeds(t, *seedList) {
+	for _, seed := range sim.ParseSeeds(t, *seedList) {
 		s := setupOf(seed)
 		t.Run(fmt.Sprintf("seed%d-%s", seed, s.name), func(t *testing.T) {
 			t.Parallel()
 			s.run(newWorld(t, seed, s))
 		})
 	}
-}
-
-func parseSeeds(t *testing.T, list string) (seeds []uint64) {
-	t.Helper()
-	for item := range strings.SplitSeq(list, ",") {
-		from, to, isRange := strings.Cut(item, "-")
-		if !isRange {
-			to = from
-		}
-		first, firstErr := strconv.ParseUint(from, 10, 32)
-		last, lastErr := strconv.ParseUint(to, 10, 32)
-		if firstErr != nil || lastErr != nil || first > last {
-			t.Fatalf("-seeds: got %q, want a number or a range such as 0-99", item)
-		}
-		for seed := first; seed <= last; seed++ {
-			seeds = append(seeds, seed)
-		}
-	}
-	return seeds
 }
