@@ -84,21 +84,15 @@ func openTranscode(g *Gateway) (feature, error) {
 func openHLS(g *Gateway) (feature, error) {
 	service := hls.New(hls.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
-		IsPublic: g.access.Playlists.IsPublic, Demand: g.demand, ReconnectWindow: g.reconnectWindow, Store: g.dvr.OpenSink,
+		IsPublic: g.access.Playlists.IsPublic, Demand: g.demand, ReconnectWindow: g.reconnectWindow,
 		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Memory: g.memory, Log: g.log,
 	})
 	g.hls = service
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url, OnSent: g.uplink.CountDownload}
 	handlers.OnViewer = func(room string, client netip.Addr) { g.audience.AddAddress(room, client) } // openReports runs later
 	past := &hlsapi.Past{Live: handlers, Service: g.dvr, Memory: g.memory}
-	apply := func(c cluster.Change) {
-		if g.hidesEarlierPictures(c) {
-			g.sfu.DropKeyframes(c.Room.Name)
-		}
-		service.Apply(c)
-	}
 	return feature{
-		run: service.Run, close: service.Close, apply: apply, collect: handlers.Collect,
+		run: service.Run, close: service.Close, apply: service.Apply, collect: handlers.Collect,
 		routes: func(*api.Locator) []api.Route { return append(handlers.Routes(), past.Routes()...) },
 	}, nil
 }

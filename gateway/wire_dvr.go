@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,14 +13,13 @@ import (
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// openDVR creates the storage of the rooms' past. It comes before HLS, so that it closes after the
-// packagers that feed it.
+// openDVR creates the storage of the rooms' past. It comes before HLS, so that both find the cached
+// keyframes dropped when they begin for a new audience.
 func openDVR(g *Gateway) (_ feature, err error) {
 	cfg := dvr.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, Publish: g.roomLog.Publish, Memory: g.memory, Log: g.log,
-		Package: func(ctx context.Context, room string) error { return g.hls.Package(ctx, room) },
-		Prepare: func(ctx context.Context) { _, _ = g.ffmpeg.Probe(ctx) }, // the packager reports a failure
-		Dir:     g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()),
+		FFmpeg: g.ffmpeg, Transcoder: g.transcoder, IsPublic: g.access.Playlists.IsPublic,
+		Dir: g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()),
 		OrphanFile: g.cfg.orphanFile(), RoomFile: filepath.Join(g.cfg.Data, "dvr-rooms.txt"),
 	}
 	// The directory must exist to be locked. If it cannot be created, the first chunk reports why.
@@ -50,8 +48,14 @@ func openDVR(g *Gateway) (_ feature, err error) {
 		}
 		return list
 	}
+	apply := func(c cluster.Change) {
+		if g.hidesEarlierPictures(c) {
+			g.sfu.DropKeyframes(c.Room.Name)
+		}
+		s.Apply(c)
+	}
 	return feature{
-		run: s.Run, close: s.Flush, flush: s.FinishUploads, apply: s.Apply, onRoomEvent: s.OnRoomEvent, collect: s.Collect, warnings: warnings,
+		run: s.Run, close: s.Flush, flush: s.FinishUploads, apply: apply, onRoomEvent: s.OnRoomEvent, collect: s.Collect, warnings: warnings,
 		routes: func(locate *api.Locator) []api.Route {
 			return slices.Concat(
 				(&control.DVR{Locate: locate, Rooms: g.rooms}).Routes(),

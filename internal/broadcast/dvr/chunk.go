@@ -21,7 +21,7 @@ const (
 const (
 	// chunkLength is the age from which a chunk takes no further piece.
 	chunkLength = 5 * time.Minute
-	// maxPieceLength exceeds the longest target duration of a packager.
+	// maxPieceLength exceeds the duration of any piece.
 	maxPieceLength = 15 * time.Second
 
 	// maxGrace is the longest that media is served after it has left the playlists.
@@ -83,7 +83,7 @@ func parseFolder(seriesName, day string) (f folder, ok bool) {
 	return folder{s, day}, ok && err == nil
 }
 
-// stream is a generation of a room's HLS, with its audience.
+// stream is a generation of a room's DVR video, with its audience.
 type stream struct {
 	audience   Audience
 	generation string

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/mp4"
@@ -119,6 +119,7 @@ type clipBuilder struct {
 	video   int           // the number of its samples
 	format  *frames.Track // of its last sample
 
+	audioFormats []timedFormat // of each piece
 	formats      map[digest]*frames.Track
 	formatMemory int // the bytes of formats
 }
@@ -128,14 +129,21 @@ func newClipBuilder(entries []entry, from, to millis) *clipBuilder {
 	b := &clipBuilder{from: from, to: to, movie: frames.Movie{Tracks: make([]frames.Track, 2)}, formats: map[digest]*frames.Track{}}
 	var best *usage
 	for _, u := range usedRenditions(entries) {
-		switch t := u.format.Track; {
+		switch {
+		case u.frames == 0:
 		case u.format.isAudio():
-			b.renditions[audioTrack], b.movie.Tracks[audioTrack] = u.name, t
-		case best == nil || cmp.Or(cmp.Compare(u.duration, best.duration), t.Width*t.Height-best.format.Track.Width*best.format.Track.Height, cmp.Compare(u.bytes, best.bytes)) > 0:
+			b.renditions[audioTrack] = u.name
+		case best == nil || isBetterForClip(u, best):
 			best, b.renditions[videoTrack] = u, u.name
 		}
 	}
 	return b
+}
+
+// isBetterForClip compares two video renditions. Of two with the same size, the first is the original.
+func isBetterForClip(u, earlier *usage) bool {
+	area := func(u *usage) int { return u.format.Track.Width * u.format.Track.Height }
+	return cmp.Or(cmp.Compare(u.duration, earlier.duration), area(u)-area(earlier)) > 0
 }
 
 func (b *clipBuilder) countFrames(entries []entry) (count int) {
@@ -151,6 +159,9 @@ func (b *clipBuilder) countFrames(entries []entry) (count int) {
 
 // add appends the frames of a piece, and reports whether the clip continues.
 func (b *clipBuilder) add(e entry) bool {
+	if b.changesAudioCodec(e) && e.Date > b.from {
+		return false
+	}
 	if m := e.find(b.renditions[videoTrack]); m != nil {
 		track := e.format(m).Track
 		if b.started && track.Codec != b.format.Codec {
@@ -161,7 +172,8 @@ func (b *clipBuilder) add(e entry) bool {
 		}
 		b.addVideo(e, m, b.shared(track))
 	}
-	if m := e.find(b.renditions[audioTrack]); m != nil {
+	if m := e.find(b.renditions[audioTrack]); m != nil && m.Frames > 0 {
+		b.audioFormats = append(b.audioFormats, timedFormat{b.firstAudioTime(e, m), b.shared(e.format(m).Track)})
 		for f := range m.frames {
 			sample, date := b.sample(e, m, f, audioTrack)
 			if b.renditions[videoTrack] == "" && (!b.started || date <= b.from) {
@@ -215,7 +227,7 @@ func (b *clipBuilder) shared(t frames.Track) *frames.Track {
 	return b.formats[key]
 }
 
-func (b *clipBuilder) sample(e entry, m *media, f packager.Frame, track uint8) (s frames.Sample, date millis) {
+func (b *clipBuilder) sample(e entry, m *media, f segmenter.Frame, track uint8) (s frames.Sample, date millis) {
 	at := rtptime.Duration(f.Time, int64(e.format(m).Track.Rate))
 	s = frames.Sample{Time: at, Offset: m.Offset + int64(f.Offset), Size: uint32(f.Size), Source: uint16(len(b.movie.Sources) - 1), Track: track, Key: f.Key}
 	return s, e.Date.add((at - e.Position).Round(time.Millisecond))
@@ -233,6 +245,7 @@ func (b *clipBuilder) earliest() time.Duration { return b.start - max(0, b.date.
 func (b *clipBuilder) finish() (*Clip, error) {
 	m := &b.movie
 	m.Samples = slices.DeleteFunc(m.Samples, func(s frames.Sample) bool { return s.Time < b.earliest() })
+	b.describeAudio()
 	if !b.started {
 		return nil, errNoKeyframe
 	} else if len(m.Samples) == 0 {

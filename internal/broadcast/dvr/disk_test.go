@@ -112,7 +112,7 @@ func checkRecovered(t *testing.T, d *disk, f folder, want int) error {
 		for i, m := range p.Media {
 			got, written := make([]byte, m.Size), small.piece(testStart, number).Media[i]
 			err := d.readMedia(t.Context(), f.series, list[0], got, m.Offset)
-			if err != nil || !slices.Equal(got, written.Segments[0]) || !slices.Equal(slices.Collect(m.frames), written.Frames) {
+			if err != nil || !slices.Equal(got, written.Data[0]) || !slices.Equal(slices.Collect(m.frames), written.Frames) {
 				return fmt.Errorf("piece %d of %s differs (%w)", number, m.Rendition, err)
 			}
 		}

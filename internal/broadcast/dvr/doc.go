@@ -1,11 +1,11 @@
-// Package dvr stores the HLS of rooms, and serves it for rewinding, replay and clips (ADR 95).
+// Package dvr stores the programs of rooms, and serves it for rewinding, replay and clips (ADR 95).
 //
-// A room's packager joins its segments into pieces of about six seconds. The owner appends them to
+// A room's segmenter cuts its frames into pieces of about six seconds. The owner appends them to
 // a chunk, which holds up to five minutes in a media file and an index. A chunk stays on that node,
 // or moves to the object store. Its name summarizes it, so that listing the directories of the
 // nodes and the store yields the timeline, and no node keeps a list of chunks in memory.
 //
-//	supervisor keeps rooms packaged, and reports their states
+//	supervisor keeps a generation running for each live room, and reports their states
 //	writer     appends a room's pieces to its open chunk
 //	disk       holds this node's chunks
 //	retention  sweeps the disk, and keeps it within the size limit

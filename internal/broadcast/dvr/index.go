@@ -9,7 +9,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -37,13 +37,15 @@ type header struct {
 	Target     int      `json:"target"` // the target duration, in seconds
 }
 
-// piece is the stored form of a packager.Piece.
+// piece is the stored form of a segmenter.Piece.
 type piece struct {
 	Number        int           `json:"number"`
 	Date          millis        `json:"date"`
 	Position      time.Duration `json:"position"`
 	Duration      time.Duration `json:"duration"`
 	Discontinuity int           `json:"discontinuity"`
+	Joined        int           `json:"joined,omitempty"`
+	Continues     bool          `json:"continues,omitempty"`
 	OffAir        bool          `json:"off_air,omitempty"`
 	Formats       []format      `json:"formats,omitempty"` // those that no earlier piece of the chunk has
 	Media         []media       `json:"media"`
@@ -107,9 +109,7 @@ type index struct {
 // dropClipData removes what only a clip needs, which is most of an index.
 func (x *index) dropClipData() {
 	for i := range x.formats {
-		if f := &x.formats[i]; !f.isAudio() { // a clip takes the few bytes for its audio from here
-			f.Track.Config = nil
-		}
+		x.formats[i].Track.Config = nil
 	}
 	for _, p := range x.pieces {
 		for i := range p.Media {
@@ -188,7 +188,7 @@ func parseIndex(b []byte, mediaSize int64) *index {
 
 // add appends a piece, and reports false if it is inconsistent.
 func (x *index) add(p piece, tables []byte, mediaSize int64) bool {
-	if n := len(x.pieces); p.Duration <= 0 || n > 0 && p.Number != x.pieces[n-1].Number+1 {
+	if n := len(x.pieces); p.Duration <= 0 || p.Joined < 0 || p.Joined > max(p.Number, 0) || n > 0 && p.Number != x.pieces[n-1].Number+1 {
 		return false
 	}
 	end := x.mediaSize
@@ -221,8 +221,8 @@ func (x *index) add(p piece, tables []byte, mediaSize int64) bool {
 
 // appendTable appends a frame table. It has three varints for each frame: the bytes since the end
 // of the previous one, twice its size plus 1 for a keyframe, and the change of time.
-func appendTable(b []byte, list []packager.Frame) []byte {
-	var previous packager.Frame
+func appendTable(b []byte, list []segmenter.Frame) []byte {
+	var previous segmenter.Frame
 	for _, f := range list {
 		sizeAndKey := 2 * int64(f.Size)
 		if f.Key {
@@ -237,8 +237,8 @@ func appendTable(b []byte, list []packager.Frame) []byte {
 }
 
 // frames decodes the frame table. It stops at a frame that is not within the media.
-func (m media) frames(yield func(packager.Frame) bool) {
-	var f packager.Frame
+func (m media) frames(yield func(segmenter.Frame) bool) {
+	var f segmenter.Frame
 	for b := m.table; len(b) > 0; {
 		var n [3]int64
 		for i := range n {
@@ -253,7 +253,7 @@ func (m media) frames(yield func(packager.Frame) bool) {
 		if n[0] < 0 || n[0] > m.Size || n[1] < 0 || end+n[0]+n[1]/2 > m.Size {
 			return
 		}
-		f = packager.Frame{Offset: int(end + n[0]), Size: int(n[1] / 2), Time: f.Time + n[2], Key: n[1]%2 == 1}
+		f = segmenter.Frame{Offset: int(end + n[0]), Size: int(n[1] / 2), Time: f.Time + n[2], Key: n[1]%2 == 1}
 		if !yield(f) {
 			return
 		}

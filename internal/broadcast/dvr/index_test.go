@@ -35,7 +35,7 @@ func FuzzIndex(f *testing.F) {
 		}
 		for _, u := range usedRenditions(entries) {
 			u.variant("")
-			renderMedia(entries, u.name, 0)
+			renderMedia(entries, u.name, 0, false)
 		}
 		b := newClipBuilder(entries, 0, 1<<60)
 		b.movie.Sources = append(b.movie.Sources, nil)
@@ -48,7 +48,7 @@ func FuzzIndex(f *testing.F) {
 
 func FuzzNames(f *testing.F) {
 	c := chunk{chunkID: chunkID{5, testStream}, count: 1}
-	for _, name := range []string{c.name(), testSeries.seriesName(), initName(5, 1), string(appendPieceName(nil, 5, 1, "720p")), "../a.1"} {
+	for _, name := range []string{c.name(), testSeries.seriesName(), "5-1.mp4", "5-1_2-720p.m4s", "5-0-_AAC_44100_2.mp4", "../a.1"} {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
@@ -61,8 +61,12 @@ func FuzzNames(f *testing.F) {
 		if s, ok := parseSeries(name); ok && (!isSafe || s.room[0] == '.') {
 			t.Errorf("%q is taken for a series", name)
 		}
-		if _, number, _, ok := parseFileName(name); ok && number < 0 {
-			t.Errorf("%q has the number %d", name, number)
+		file, ok := parseFileName(name)
+		if ok && min(file.number, file.more) < 0 {
+			t.Errorf("%q: got %+v", name, file)
+		}
+		if fill, ok := parseFiller(file.rendition); ok && len(fill.fragment(piece{Duration: pieceLength})) > 64<<10 {
+			t.Errorf("%q is a large filler", name)
 		}
 	})
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/base/env"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -49,21 +49,24 @@ var small = shape{fps: 1, frameSize: 32, codec: frames.H264}
 
 // piece returns the piece with a number of a stream that began at a time. Each frame names its
 // rendition, piece and number, and every other second begins with a keyframe.
-func (s shape) piece(start time.Time, number int) packager.Piece {
+func (s shape) piece(start time.Time, number int) segmenter.Piece {
 	position := time.Duration(number) * pieceLength
-	p := packager.Piece{Number: number, Date: start.Add(position), Position: position, Duration: pieceLength, Target: pieceLength}
+	p := segmenter.Piece{Number: number, Date: start.Add(position), Position: position, Duration: pieceLength}
 	video := new(playout.NewBlack(frames.Track{Codec: s.codec}).Track)
 	video.Rate = 90000
-	for _, m := range []packager.Media{{Rendition: "source", Codecs: "avc1.42e01f", Track: *video}, {Rendition: "audio", Codecs: "opus", Track: *playout.OpusTrack()}} {
-		m.Init = []byte("init of " + m.Track.Codec)
+	for _, m := range []segmenter.Media{
+		{Rendition: "source", Format: &cmaf.Format{Codecs: "avc1.42e01f", Track: *video}},
+		{Rendition: "audio", Format: &cmaf.Format{Codecs: "opus", Track: *playout.OpusTrack()}},
+	} {
+		m.Format.Init = []byte("init of " + m.Format.Track.Codec)
 		data := []byte("moof")
 		for i := range 6 * s.fps {
 			frame := fmt.Appendf(nil, "%-*s", s.frameSize, fmt.Sprintf("<%s %d %d>", m.Rendition, number, i))
-			at := int64(number*6*s.fps+i) * int64(m.Track.Rate) / int64(s.fps)
-			m.Frames = append(m.Frames, packager.Frame{Offset: len(data), Size: len(frame), Time: at, Key: i%(2*s.fps) == 0 || m.Track.Kind == "audio"})
+			at := int64(number*6*s.fps+i) * int64(m.Format.Track.Rate) / int64(s.fps)
+			m.Frames = append(m.Frames, segmenter.Frame{Offset: len(data), Size: len(frame), Time: at, Key: i%(2*s.fps) == 0 || m.Format.Track.Kind == "audio"})
 			data = append(data, frame...)
 		}
-		m.Segments, m.Size = [][]byte{data}, len(data)
+		m.Data, m.Size = [][]byte{data}, len(data)
 		p.Media = append(p.Media, m)
 	}
 	return p
@@ -85,7 +88,7 @@ func startNode(tb testing.TB, options ...func(*Config)) *testNode {
 	}
 	rooms := sfu.NewRooms(sfu.Config{}, discard)
 	tn := &testNode{t: tb, cfg: Config{Node: n, Rooms: rooms, Dir: tb.TempDir(), Log: discard, Publish: func(string, events.Type, any) {}}}
-	tn.cfg.Prepare = func(context.Context) {}
+	tn.cfg.IsPublic = func(cluster.Room) bool { return true }
 	for _, option := range options {
 		option(&tn.cfg)
 	}
@@ -129,12 +132,12 @@ func (n *testNode) createRoom(name string, keep time.Duration) cluster.Room {
 	return room
 }
 
-func (n *testNode) sink(room cluster.Room) packager.Sink {
-	return n.OpenSink(hls.Generation{Room: room.Name, Name: testStream.generation, Started: room.DVR.Started.UnixNano(), Public: true, IsCurrent: func() bool { return true }})
+func (n *testNode) sink(room cluster.Room) segmenter.Sink {
+	return n.writers.openSink(seriesOf(room), testStream, func(time.Time) bool { return true })
 }
 
 // feed stores pieces as they end, in virtual time.
-func feed(sink packager.Sink, s shape, start time.Time, from, to int) {
+func feed(sink segmenter.Sink, s shape, start time.Time, from, to int) {
 	for number := from; number < to; number++ {
 		time.Sleep(time.Until(start.Add(time.Duration(number+1) * pieceLength)))
 		sink.Add(s.piece(start, number))
@@ -215,7 +218,7 @@ func (n *testNode) wantPieces(room cluster.Room, playlist string, s shape, from,
 		n.t.Fatalf("got %d pieces in\n%.400s\nwant %d to %d", len(names), playlist, from, to)
 	}
 	for i, name := range names {
-		if got, want := n.file(room, name), s.piece(time.Time{}, from+i).Media[0].Segments[0]; !slices.Equal(got, want) {
+		if got, want := n.file(room, name), s.piece(time.Time{}, from+i).Media[0].Data[0]; !slices.Equal(got, want) {
 			n.t.Fatalf("%s: got %.60q, want %.60q", name, got, want)
 		}
 	}

@@ -29,8 +29,8 @@ func TestLargeFormatsAreCharged(t *testing.T) {
 		for number := first; err == nil && number < first+perChunk; number++ {
 			p := small.piece(start, number)
 			m := &p.Media[0]
-			m.Init = fmt.Append(nil, number)
-			m.Track.Config = slices.Concat(m.Track.Config, bytes.Repeat([]byte{byte(number)}, 120_000))
+			m.Format.Init = fmt.Append(nil, number)
+			m.Format.Track.Config = slices.Concat(m.Format.Track.Config, bytes.Repeat([]byte{byte(number)}, 120_000))
 			err = c.append(p)
 		}
 		if err != nil || c.close() != nil {

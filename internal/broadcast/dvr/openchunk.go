@@ -1,15 +1,18 @@
 package dvr
 
 import (
+	"bufio"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/atomicfile"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 )
 
 // digest stands in a map's key for bytes whose number a publisher chooses.
@@ -23,17 +26,19 @@ type openChunk struct {
 
 	index, media         *os.File
 	indexSize, mediaSize int64          // up to the last complete piece
+	begun                int64          // the bytes after that, of the first rendition of the next piece
+	joined               int            // of the last piece
 	formats              map[digest]int // by their initialization section
 }
 
 // create starts a chunk for a piece, which it does not add.
-func (d *disk) create(s series, st stream, keep int, first packager.Piece) (*openChunk, error) {
+func (d *disk) create(s series, st stream, keep int, first segmenter.Piece) (*openChunk, error) {
 	c := &openChunk{chunk: chunk{chunkID: chunkID{millisOf(first.Date), st}, keep: keep}, series: s, disk: d, formats: map[digest]int{}}
 	if err := c.createFiles(); err != nil {
 		return nil, errors.Join(err, c.close())
 	}
 	record, err := appendRecord(nil, header{
-		Version: formatVersion, Room: s.room, Started: s.started, Generation: st.generation, Audience: st.audience, Keep: keep, Target: int(first.Target / time.Second),
+		Version: formatVersion, Room: s.room, Started: s.started, Generation: st.generation, Audience: st.audience, Keep: keep, Target: int(segmenter.TargetDuration / time.Second),
 	}, nil)
 	if err == nil {
 		err = writeAndSync(c.index, record)
@@ -55,7 +60,7 @@ func (c *openChunk) createFiles() (err error) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return nil, err
 		}
-		return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // below --dvr-dir, by names that were validated
+		return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // below --dvr-dir, by names that were validated
 	}
 	c.disk.dirs.Lock()
 	defer c.disk.dirs.Unlock()
@@ -66,9 +71,24 @@ func (c *openChunk) createFiles() (err error) {
 	return err
 }
 
-// append stores the next piece. After an error the chunk can only be closed.
-func (c *openChunk) append(p packager.Piece) error {
-	stored := piece{Number: p.Number, Date: millisOf(p.Date), Position: p.Position, Duration: p.Duration, Discontinuity: p.Discontinuity, OffAir: p.OffAir}
+// extend writes a partial step of the next piece. After an error the chunk can only be closed.
+func (c *openChunk) extend(p segmenter.Piece) error {
+	c.begun += int64(p.Media[0].Size)
+	return write(c.media, p.Media[0].Data)
+}
+
+// takeBegun copies the partial steps of the next piece from another chunk.
+func (c *openChunk) takeBegun(from *openChunk) (err error) {
+	c.begun, err = io.Copy(c.media, io.NewSectionReader(from.media, from.mediaSize, from.begun))
+	return err
+}
+
+// append completes the next piece. After an error the chunk can only be closed.
+func (c *openChunk) append(p segmenter.Piece) error {
+	stored := piece{
+		Number: p.Number, Date: millisOf(p.Date), Position: p.Position, Duration: p.Duration, Discontinuity: p.Discontinuity,
+		Joined: p.Joined, Continues: p.Continues, OffAir: p.OffAir,
+	}
 	var data [][]byte
 	var tables []byte
 	end := c.mediaSize
@@ -77,17 +97,19 @@ func (c *openChunk) append(p packager.Piece) error {
 		return extent{end - int64(size), int64(size)}
 	}
 	for _, m := range p.Media {
-		key := sha256.Sum256(m.Init)
+		content := place(int(c.begun)+m.Size, m.Data...)
+		c.begun = 0
+		key := sha256.Sum256(m.Format.Init)
 		number, known := c.formats[key]
 		if !known {
 			number = len(c.formats)
 			c.formats[key] = number
-			stored.Formats = append(stored.Formats, format{place(len(m.Init), m.Init), m.Codecs, m.Track})
+			stored.Formats = append(stored.Formats, format{place(len(m.Format.Init), m.Format.Init), m.Format.Codecs, m.Format.Track})
 		}
 		before := len(tables)
 		tables = appendTable(tables, m.Frames)
 		stored.Media = append(stored.Media, media{
-			extent: place(m.Size, m.Segments...), Rendition: m.Rendition, Hidden: m.Hidden, Format: number, Frames: len(m.Frames), Table: len(tables) - before,
+			extent: content, Rendition: m.Rendition, Format: number, Frames: len(m.Frames), Table: len(tables) - before,
 		})
 	}
 	record, err := appendRecord(nil, stored, tables)
@@ -106,22 +128,40 @@ func (c *openChunk) append(p packager.Piece) error {
 	}
 	c.add(stored)
 	c.indexSize, c.mediaSize = c.indexSize+int64(len(record)), end
-	c.bytes = c.indexSize + c.mediaSize
+	c.bytes, c.joined = c.indexSize+c.mediaSize, p.Joined
 	return nil
 }
 
-func writeAndSync(f *os.File, parts ...[]byte) error {
+// writeBuffers has the buffers that turn the frames of a fragment into few system calls.
+var writeBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 128<<10) }}
+
+func write(f *os.File, parts [][]byte) error {
+	w, _ := writeBuffers.Get().(*bufio.Writer)
+	defer writeBuffers.Put(w)
+	w.Reset(f)
 	for _, b := range parts {
-		if _, err := f.Write(b); err != nil {
-			return err
-		}
+		_, _ = w.Write(b) // Flush returns the error
+	}
+	return w.Flush()
+}
+
+func writeAndSync(f *os.File, parts ...[]byte) error {
+	if err := write(f, parts); err != nil {
+		return err
 	}
 	return f.Sync()
 }
 
-// isFull reports whether the chunk takes no piece that begins at a time.
-func (c *openChunk) isFull(next millis, maxBytes int64) bool {
-	return next.sub(c.from) >= chunkLength || c.count == maxPieces || c.indexSize > maxIndexSize/2 || c.bytes >= maxBytes
+// isFull reports whether the chunk does not take a piece. A segment cannot continue in another
+// chunk, so a chunk ends between two if possible.
+func (c *openChunk) isFull(next segmenter.Piece, maxBytes int64) bool {
+	age := millisOf(next.Date).sub(c.from)
+	if next.Joined > c.joined {
+		maxBytes *= 2
+	} else if next.Joined > 0 {
+		age += segmenter.MaxSegment
+	}
+	return age >= chunkLength || c.count == maxPieces || c.indexSize > maxIndexSize/2 || c.bytes >= maxBytes
 }
 
 // isRemoved reports whether something else has removed the chunk's media. Writes would still succeed.

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -74,15 +72,11 @@ func (v View) Playlist(ctx context.Context, streamName, file string, r Range) (*
 	st = stream{Audience(strings.Clone(string(st.audience))), strings.Clone(st.generation)} // the URL may be long
 	response, err := v.playlist(ctx, r, &st, rendition, func(w window, entries []entry, isCut bool) []byte {
 		last := w.chunks[len(w.chunks)-1]
-		var start time.Duration
-		if !r.From.IsZero() { // some parsers take an offset of 0 for a missing one
-			start = max(w.from.sub(entries[0].Date), time.Millisecond)
+		var from millis
+		if !r.From.IsZero() {
+			from = w.from
 		}
-		b := renderMedia(entries, rendition, start)
-		if b != nil && (!w.open || isCut || max(last.last, w.span.to) >= w.to) {
-			b = append(b, "#EXT-X-ENDLIST\n"...)
-		}
-		return b
+		return renderMedia(entries, rendition, from, !w.open || isCut || max(last.last, w.span.to) >= w.to)
 	})
 	return response, st.audience, err
 }
@@ -163,55 +157,6 @@ func (v View) window(ctx context.Context, from, to millis, only *stream) (window
 	return window{s, max(from, s.from), to}, err
 }
 
-// renderMedia returns the media playlist of a rendition without its end tag, or nil if no entry has it.
-// Players begin at start, or where they choose if that is 0.
-func renderMedia(entries []entry, rendition string, start time.Duration) []byte {
-	// A gap has no initialization section of its own, so it keeps the previous or takes the first.
-	var init, listedInit string
-	for _, e := range entries {
-		if m := e.find(rendition); m != nil {
-			init = initName(e.chunk.from, m.Format)
-			break
-		}
-	}
-	if init == "" {
-		return nil
-	}
-	first := entries[0]
-	b := fmt.Appendf(make([]byte, 0, 256+64*len(entries)), "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:%d\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n",
-		first.index.Target, first.Number, first.Discontinuity)
-	if start > 0 {
-		b = fmt.Appendf(b, "#EXT-X-START:TIME-OFFSET=%.3f\n", start.Seconds())
-	}
-	previous, previousFormat := first, -1
-	for i, e := range entries {
-		isDiscontinuous, isNewChunk := e.Discontinuity != previous.Discontinuity, e.chunk != previous.chunk
-		if isDiscontinuous {
-			b = append(b, "#EXT-X-DISCONTINUITY\n"...)
-		}
-		if isNewChunk {
-			previousFormat = -1
-		}
-		m := e.find(rendition)
-		if m != nil && m.Format != previousFormat {
-			init, previousFormat = initName(e.chunk.from, m.Format), m.Format
-		}
-		if init != listedInit {
-			b, listedInit = fmt.Appendf(b, "#EXT-X-MAP:URI=%q\n", init), init
-		}
-		if i == 0 || isDiscontinuous || isNewChunk {
-			b = append(e.Date.time().AppendFormat(append(b, "#EXT-X-PROGRAM-DATE-TIME:"...), dateLayout), '\n')
-		}
-		if m == nil {
-			b = append(b, "#EXT-X-GAP\n"...)
-		}
-		b = strconv.AppendFloat(append(b, "#EXTINF:"...), e.Duration.Seconds(), 'f', 5, 64)
-		b = append(appendPieceName(append(b, ",\n"...), e.chunk.from, e.Number-e.chunk.first, rendition), '\n')
-		previous = e
-	}
-	return b
-}
-
 // usage sums up a rendition in some pieces.
 type usage struct {
 	name     string
@@ -255,7 +200,7 @@ func usedRenditions(entries []entry) (list []*usage) {
 
 func (u *usage) add(e entry, m *media) {
 	f := e.format(m)
-	if !e.OffAir {
+	if !e.OffAir && m.Frames > 0 {
 		u.durations[f] += e.Duration
 	}
 	if u.format == nil || u.durations[f] > u.durations[u.format] {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -14,10 +12,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/clockguard"
 	"github.com/sluicemedia/sluice/internal/base/dirlock"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/workset"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 	"github.com/sluicemedia/sluice/internal/broadcast/hls"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -41,15 +40,13 @@ const cacheSweepInterval = 5 * time.Second
 
 // Config configures a Service.
 type Config struct {
-	Node  *node.Node
-	RPC   *noderpc.RPC
-	Rooms *sfu.Rooms
-	// Package is hls.Service.Package.
-	Package func(ctx context.Context, room string) error
-	// Prepare is called once, when a room may soon be packaged. What is live while a packager starts
-	// is lost, so it does the slow part of the first start.
-	Prepare func(context.Context)
-	Publish func(room string, t events.Type, data any)
+	Node       *node.Node
+	RPC        *noderpc.RPC
+	Rooms      *sfu.Rooms
+	FFmpeg     *ffmpeg.Tool
+	Transcoder segmenter.Transcoder
+	IsPublic   func(cluster.Room) bool
+	Publish    func(room string, t events.Type, data any)
 
 	Dir     string       // it is locked if it exists
 	Size    int64        // the most bytes in Dir; 0 for half of the space above MinFree
@@ -69,18 +66,18 @@ type Config struct {
 // Service stores and serves the past of rooms. It does not authorize requests. It is safe for
 // concurrent use.
 type Service struct {
-	node       *node.Node
-	store      *store.Store
-	lock       *dirlock.Lock
-	keeper     *dvrseries.Keeper
-	tenants    *dvrseries.Tenants
-	demand     *demand
-	deleter    *deleter
-	evictions  *evictions
-	writers    *writers
-	retention  *retention
-	supervisor *supervisor
-	inUse      chan struct{} // is signalled if a room has dvr, or had it in the last run
+	node        *node.Node
+	store       *store.Store
+	lock        *dirlock.Lock
+	keeper      *dvrseries.Keeper
+	tenants     *dvrseries.Tenants
+	demand      *demand
+	deleter     *deleter
+	evictions   *evictions
+	writers     *writers
+	retention   *retention
+	supervisor  *supervisor
+	generations *generations
 	// These are nil without a store.
 	uploader    *uploader
 	storeExpiry *storeExpiry
@@ -110,7 +107,7 @@ func New(cfg Config) (*Service, error) {
 	// All viewers share the caches, so they count as a caller of their own, which only shrinks.
 	caches := cfg.Memory.Open(memory.Owner{Holder: fairshare.Holder{Credential: "\x00dvr"}}, memory.HLS)
 	s := &Service{
-		node: cfg.Node, store: cfg.Store, inUse: make(chan struct{}, 1), lock: lock, caches: caches,
+		node: cfg.Node, store: cfg.Store, lock: lock, caches: caches,
 		keeper: dvrseries.NewKeeper(cfg.Node, clock, cfg.Log), tenants: dvrseries.NewTenants(registry, cfg.Log),
 		demand: &demand{registry: registry}, deleter: newDeleter(registry, clock, disk, cfg.Store),
 		evictions: &evictions{registry: registry, log: cfg.Log, unstored: workset.New(), reported: map[string]time.Time{}},
@@ -133,7 +130,11 @@ func New(cfg Config) (*Service, error) {
 	if cfg.Store != nil {
 		s.useStore(disk, changed, cfg.Log)
 	}
-	s.supervisor = &supervisor{cfg: cfg, writers: s.writers, uploader: s.uploader, changed: changed, reported: map[string]roomState{}, packaged: map[string]Cause{}}
+	s.generations = newGenerations(cfg, s.writers)
+	s.supervisor = &supervisor{
+		cfg: cfg, generations: s.generations, writers: s.writers, uploader: s.uploader, changed: changed,
+		reported: map[string]roomState{}, stored: map[string]Cause{},
+	}
 	s.announcer = &announcer{node: cfg.Node, inventory: s.retention.inventory, writers: s.writers, uploader: s.uploader, log: cfg.Log}
 	s.lister = &lister{
 		node: cfg.Node, rpc: cfg.RPC, disk: disk, writers: s.writers, store: cfg.Store,
@@ -145,9 +146,7 @@ func New(cfg Config) (*Service, error) {
 		indexes: newCache[indexKey, *index](indexCache, caches.Part(memory.HLS)), blocks: newCache[blockKey, []byte](blockCache, caches.Part(memory.HLS)),
 		nodeLoads: newIndexLoader(caches.Part(memory.HLS)), storeLoads: newIndexLoader(caches.Part(memory.HLS)),
 	}
-	if _, err := os.Stat(filepath.Join(cfg.Dir, openDir)); err == nil {
-		signal(s.inUse)
-	}
+	cfg.RPC.HandleQuery(pathHandover, s.generations.serveHandover)
 	cfg.RPC.HandleQuery(pathList, s.lister.serveList)
 	cfg.RPC.HandleGet(pathIndex, s.fetcher.serveIndex)
 	cfg.RPC.HandleGet(pathMedia, s.fetcher.serveMedia)
@@ -191,18 +190,7 @@ func (s *Service) noteEviction(p policy, c chunk) {
 	}
 }
 
-// OpenSink is an hls.Config.Store.
-func (s *Service) OpenSink(g hls.Generation) packager.Sink {
-	st := stream{Private, g.Name}
-	if g.Locked {
-		st.audience = Locked
-	} else if g.Public {
-		st.audience = Public
-	}
-	return s.writers.openSink(series{g.Room, g.Started}, st, g.IsCurrent)
-}
-
-// Run packages, expires and uploads until ctx is done.
+// Run stores, expires and uploads until ctx is done.
 func (s *Service) Run(ctx context.Context) {
 	if s.store != nil {
 		defer s.store.Close()
@@ -212,13 +200,6 @@ func (s *Service) Run(ctx context.Context) {
 	defer running.Wait()
 	defer waitForDisk(&usingDisk) // the next start deletes and uploads what is left
 	running.Go(func() { s.supervisor.run(ctx) })
-	running.Go(func() {
-		select {
-		case <-s.inUse:
-			s.supervisor.cfg.Prepare(ctx)
-		case <-ctx.Done():
-		}
-	})
 	ticker := time.NewTicker(cacheSweepInterval)
 	defer ticker.Stop()
 	// Nothing is deleted by an outdated registry.
@@ -241,6 +222,7 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		case <-ticker.C:
 			s.demand.refresh()
+			s.generations.expire()
 			s.lister.cache.expire()
 			s.lister.stored.expire()
 			s.lister.holders.expire()
@@ -252,8 +234,11 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// Flush waits for the pieces of the packagers, which must have been closed.
-func (s *Service) Flush() { s.writers.wait() }
+// Flush ends all generations, and waits until their pieces are on the disk.
+func (s *Service) Flush() {
+	s.generations.close()
+	s.writers.wait()
+}
 
 // FinishUploads gives the chunks that Flush has closed a few seconds to reach the store.
 func (s *Service) FinishUploads(ctx context.Context) {
@@ -310,11 +295,11 @@ func (s *Service) Pending() int {
 func (s *Service) Apply(c cluster.Change) {
 	s.lister.apply(c)
 	s.demand.apply(c)
+	s.generations.apply(c)
 	switch c.Kind {
 	case cluster.RoomCreated, cluster.RoomUpdated, cluster.RoomDeleted:
 		if c.Room != nil && c.Room.DVR != nil {
 			s.supervisor.changed.Add(c.Room.Name)
-			signal(s.inUse)
 		}
 		if c.Before != nil && c.Before.DVR != nil {
 			s.keeper.Apply(c)

@@ -68,10 +68,10 @@ func (v View) Open(ctx context.Context, streamName, file string) (File, error) {
 	if !ok || !v.sight.includes(st.audience) {
 		return File{}, errGone
 	}
-	from, _, _, _ := parseFileName(file) // open refuses a malformed name
+	name, _ := parseFileName(file) // open refuses a malformed name
 	var failure error
 	for _, source := range v.sources {
-		for _, stored := range source.storedAs(from, st) {
+		for _, stored := range source.storedAs(name.chunk, st) {
 			f, err := v.of(&source).open(ctx, &source, stored, file)
 			if err == nil {
 				f.Audience = st.audience

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/base/workset"
-	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 )
 
-// A room's packager is started again after restartDelay, or after retryDelay if it has failed.
+// A room's next generation begins after restartDelay, or after retryDelay if the last has failed.
 const (
 	restartDelay = 50 * time.Millisecond
 	retryDelay   = 5 * time.Second
@@ -52,19 +53,20 @@ func (l *losses) add(cause Cause, d time.Duration) {
 	l.seconds[cause] += d.Seconds()
 }
 
-// supervisor keeps this node's rooms with dvr packaged while they have a program, and reports
+// supervisor keeps this node's rooms with dvr stored while they have a program, and reports
 // their states.
 type supervisor struct {
-	cfg      Config
-	writers  *writers
-	uploader *uploader // nil without a store
-	changed  *workset.Set
-	running  sync.WaitGroup
+	cfg         Config
+	generations *generations
+	writers     *writers
+	uploader    *uploader // nil without a store
+	changed     *workset.Set
+	running     sync.WaitGroup
 
 	reported map[string]roomState // belongs to run; omits idle rooms
 
-	mu       sync.Mutex       // guards packaged
-	packaged map[string]Cause // the rooms that have a goroutine, and why their packager has failed
+	mu     sync.Mutex       // guards stored
+	stored map[string]Cause // the rooms that have a goroutine, and why their last generation has failed
 }
 
 type roomState struct {
@@ -80,7 +82,7 @@ func (s *supervisor) run(ctx context.Context) {
 				s.cfg.Log.Warn("an order that is dated in the future may apply to the room's new DVR video", "room", room, "err", err)
 			}
 			if s.claim(room) {
-				s.running.Go(func() { s.keepPackaged(ctx, room) })
+				s.running.Go(func() { s.keepStored(ctx, room) })
 			}
 		}
 		s.report(room)
@@ -89,40 +91,40 @@ func (s *supervisor) run(ctx context.Context) {
 
 func (s *supervisor) isWanted(name string) bool {
 	room, _ := s.cfg.Node.Registry.Room(name)
-	if room.DVR == nil || !s.cfg.Node.Owns(name) {
+	if room.DVR == nil || !s.cfg.Node.Owns(name) || s.generations.isClosed() {
 		return false
 	}
 	info, _ := s.cfg.Rooms.Info(name) // zero if the room has ended
-	return info.Program != ""
+	return info.Program != "" || s.generations.hasArrived(name)
 }
 
 func (s *supervisor) claim(room string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, taken := s.packaged[room]
+	_, taken := s.stored[room]
 	if !taken {
-		s.packaged[room] = ""
+		s.stored[room] = ""
 	}
 	return !taken
 }
 
-func (s *supervisor) keepPackaged(ctx context.Context, room string) {
+func (s *supervisor) keepStored(ctx context.Context, room string) {
 	defer func() {
 		s.mu.Lock()
-		delete(s.packaged, room)
+		delete(s.stored, room)
 		s.mu.Unlock()
 		s.changed.Add(room) // it may have a program again
 	}()
 	var cause Cause
 	for ctx.Err() == nil && s.isWanted(room) {
 		start, before := time.Now(), cause
-		err := s.cfg.Package(ctx, room)
+		err := s.generations.run(ctx, room)
 		cause = causeOf(err)
 		if ctx.Err() != nil {
 			return
 		}
 		s.mu.Lock()
-		s.packaged[room] = cause
+		s.stored[room] = cause
 		s.mu.Unlock()
 		s.changed.Add(room)
 		if cause == "" {
@@ -137,16 +139,15 @@ func (s *supervisor) keepPackaged(ctx context.Context, room string) {
 	}
 }
 
-// causeOf returns the cause for an error of Config.Package.
+// causeOf returns the cause for an error of segmenter.Run.
 func causeOf(err error) Cause {
-	refusal, ok := errors.AsType[*problem.Error](err)
 	switch {
-	case err == nil:
-		return ""
-	case ok && refusal.Type == "overloaded":
+	case errors.Is(err, memory.ErrShort):
 		return CauseOverloaded
+	case errors.Is(err, segmenter.ErrUnsupported):
+		return CauseUnavailable
 	}
-	return CauseUnavailable
+	return ""
 }
 
 // report publishes a room's state if that has changed.
@@ -163,7 +164,7 @@ func (s *supervisor) report(name string) {
 	}
 	s.mu.Lock()
 	if !storing && cause == "" {
-		cause = s.packaged[name]
+		cause = s.stored[name]
 	}
 	s.mu.Unlock()
 	if storing && cause == "" && s.uploader != nil && s.uploader.isTroubled() {

@@ -129,8 +129,9 @@ func TestRenditionsComeAndGo(t *testing.T) {
 			p := small.piece(start, number)
 			for name, first := range map[string]int{"720p": 3, "rare": 8} {
 				if rung := p.Media[0]; number >= first {
-					rung.Rendition, rung.Init, rung.Track.Width, rung.Track.Height = name, []byte(name), 1280, 720
-					rung.Segments = [][]byte{[]byte(strings.ReplaceAll(string(rung.Segments[0]), "<source", "<larger"))}
+					rung.Format = new(*rung.Format)
+					rung.Rendition, rung.Format.Init, rung.Format.Track.Width, rung.Format.Track.Height = name, []byte(name), 1280, 720
+					rung.Data = [][]byte{[]byte(strings.ReplaceAll(string(rung.Data[0]), "<source", "<larger"))}
 					p.Media = append(p.Media, rung)
 				}
 			}
@@ -147,9 +148,12 @@ func TestRenditionsComeAndGo(t *testing.T) {
 			t.Errorf("got\n%s\nwant only the rung that has most of the span", text)
 		}
 		rung := n.playlist(room, "720p", Range{})
-		init := regexp.MustCompile(`URI="(.*)"`).FindStringSubmatch(rung)[1]
-		if strings.Count(rung, "#EXT-X-GAP") != 3 || string(n.file(room, init)) != "720p" || string(n.file(room, pieceName.FindString(rung))) != emptySegment {
-			t.Errorf("got\n%s\nwant three gaps that can be loaded", rung)
+		init := regexp.MustCompile(`URI="(.*)"`).FindAllStringSubmatch(rung, -1)[1][1]
+		if strings.Contains(rung, "#EXT-X-GAP") || strings.Count(rung, "-source.m4s") != 3 || string(n.file(room, init)) != "720p" {
+			t.Errorf("got\n%s\nwant the source in place of the first three segments", rung)
+		}
+		if got := n.file(room, strings.Replace(pieceName.FindString(rung), "source", "720p", 1)); string(got) != emptySegment {
+			t.Errorf("got %q, want the gap that an older node lists", got)
 		}
 		for from, want := range map[time.Duration]string{0: "<source ", 20 * time.Second: "<larger "} {
 			if _, file := n.clip(room, start.Add(from), start.Add(40*time.Second)); !strings.Contains(string(file), want) {

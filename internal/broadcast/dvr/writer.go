@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 )
 
 const (
@@ -22,10 +22,13 @@ const (
 	closeTimeout = 5 * time.Second
 )
 
-var errNoSpace = errors.New("the disk has no space above --record-min-free, or the open chunks exceed --dvr-size")
+var (
+	errNoSpace       = errors.New("the disk has no space above --record-min-free, or the open chunks exceed --dvr-size")
+	errBeginningLost = errors.New("the beginning of a segment was not written, or its file was removed")
+)
 
-// writers stores the pieces of this node's packagers. Each series has a goroutine, so that a
-// slow disk never delays a packager.
+// writers stores the pieces of this node's segmenters. Each series has a goroutine, so that a
+// slow disk never delays a segmenter.
 type writers struct {
 	disk     *disk
 	space    *space
@@ -60,13 +63,15 @@ type writer struct {
 
 	// These belong to the goroutine.
 	open      *openChunk // nil between chunks
+	keep      int        // of the room, as last read
 	wasCutOff bool       // the registry may have been outdated at the last piece
 
 	// writers.mu guards the fields below.
-	current   *sink         // nil if no packager is running
+	current   *sink         // nil if no segmenter is running
 	queue     []queuedPiece // the first one is being written
 	queued    int           // bytes
 	listed    chunk         // the summary of open; zero without pieces
+	openSize  int64         // its bytes, with those of a piece that has begun
 	stored    bool          // a piece has been written
 	cause     Cause         // why the last piece was lost; "" if it was not
 	mustClose bool          // retention needs the open chunk
@@ -75,19 +80,21 @@ type writer struct {
 
 type queuedPiece struct {
 	stream
-	isCurrent func() bool
-	packager.Piece
+	allows func(time.Time) bool
+	added  time.Time
+	segmenter.Piece
 }
 
-// sink is the packager.Sink of one generation.
+// sink is the segmenter.Sink of one generation.
 type sink struct {
-	writer    *writer
-	stream    stream
-	isCurrent func() bool // see hls.Generation
+	writer   *writer
+	stream   stream
+	dropping Cause // why the current piece is dropped; "" if it is not
+	allows   func(time.Time) bool
 }
 
-// openSink returns the sink of a generation.
-func (ws *writers) openSink(s series, st stream, isCurrent func() bool) *sink {
+// openSink returns the sink of a generation. allows reports whether its audience held at a time.
+func (ws *writers) openSink(s series, st stream, allows func(time.Time) bool) *sink {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	w := ws.active[s]
@@ -96,28 +103,35 @@ func (ws *writers) openSink(s series, st stream, isCurrent func() bool) *sink {
 		ws.active[s] = w
 		ws.running.Go(w.run)
 	}
-	w.current = &sink{w, st, isCurrent}
+	w.current = &sink{writer: w, stream: st, allows: allows}
 	return w.current
 }
 
-// Add queues a piece, or drops it if the queue is full.
-func (s *sink) Add(p packager.Piece) {
+// Add queues a step of a piece. If the queue is full, it drops the whole piece.
+func (s *sink) Add(p segmenter.Piece) {
 	w := s.writer
-	defer w.signal()
+	if !s.allows(time.Time{}) { // it is not known which of the frames came after the change
+		return
+	}
+	defer signal(w.wake)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	size := w.queued + p.Size()
 	switch {
+	case s.dropping != "" && p.Delivered > 0:
 	case len(w.queue) > 0 && size > maxQueue:
-		w.cause = CauseDisk
-	case len(w.queue) > 0 && w.account.MustDrop(size, p.Date.Sub(w.queue[0].Date)-p.Target):
-		w.cause = CauseOverloaded
+		s.dropping = CauseDisk
+	case len(w.queue) > 0 && w.account.MustDrop(size, time.Since(w.queue[0].added)-segmenter.TargetDuration):
+		s.dropping = CauseOverloaded
 	default:
-		w.queue, w.queued = append(w.queue, queuedPiece{s.stream, s.isCurrent, p}), size
+		s.dropping = ""
+		w.queue, w.queued = append(w.queue, queuedPiece{s.stream, s.allows, time.Now(), p}), size
 		w.account.Set(int64(size))
 		return
 	}
+	w.cause = s.dropping
 	w.lost.add(w.cause, p.Duration)
+	w.onState(w.series.room)
 }
 
 // Close ends the generation on this node.
@@ -146,12 +160,13 @@ func (w *writer) signal() {
 	w.onState(w.series.room)
 }
 
-// run writes the queue until it is empty and no packager is running.
+// run writes the queue until it is empty and no segmenter is running.
 func (w *writer) run() {
 	for {
 		w.mu.Lock()
-		queue, current, mustClose := w.queue, w.current, w.mustClose
-		w.mustClose = false
+		queue, current := w.queue, w.current
+		mustClose := w.mustClose && (w.open == nil || w.open.begun == 0)
+		w.mustClose = w.mustClose && !mustClose
 		done := len(queue) == 0 && current == nil && w.open == nil
 		if done {
 			delete(w.active, w.series)
@@ -179,7 +194,10 @@ func (w *writer) run() {
 // verified returns a piece as locked if this node cannot tell what the room was. A node that is cut
 // off from the leader does not learn that its room has been closed, and its publishers continue.
 func (w *writer) verified(p queuedPiece) queuedPiece {
-	isCutOff := !w.catchUp() || w.wasCutOff && !p.isCurrent()
+	isCutOff := w.wasCutOff
+	if !p.Partial {
+		isCutOff = !w.catchUp() || w.wasCutOff && !p.allows(time.Now())
+	}
 	if isCutOff && !w.wasCutOff && p.audience != Locked {
 		w.log.Warn("the room's past is stored as locked while this node cannot reach the leader", "room", w.series.room)
 	}
@@ -190,31 +208,58 @@ func (w *writer) verified(p queuedPiece) queuedPiece {
 	return p
 }
 
-// write appends a piece to the open chunk, or to a new one.
+// write adds a step of a piece to the open chunk, or to a new one.
 func (w *writer) write(p queuedPiece) (err error) {
-	room, _ := w.settings(w.series.room)
-	if room.DVR == nil || seriesOf(room) != w.series {
-		return nil // it would be erased at once
+	if p.Delivered == 0 || !p.Partial {
+		room, _ := w.settings(w.series.room)
+		if room.DVR == nil || seriesOf(room) != w.series {
+			return nil // it would be erased at once
+		}
+		if w.open != nil && (w.open.isRemoved() || p.Delivered == 0 && w.endsChunk(p, room.DVR)) {
+			w.closeChunk()
+		}
+		w.keep = room.DVR.Keep
 	}
-	if w.open != nil && w.open.isRemoved() {
-		w.closeChunk()
-	}
-	date, erased := millisOf(p.Date), erasedBefore(room.DVR)
-	// A chunk also ends where the past was erased, so that all of that can be deleted, and where keep changes.
-	if c := w.open; c != nil && (c.stream != p.stream || c.keep != room.DVR.Keep || p.Number != c.first+c.count || c.isFull(date, w.space.maxChunk()) || c.from < erased && erased <= date) {
-		w.closeChunk()
-	}
-	if !w.space.take(int64(p.Size())) {
+	switch isBegun := w.open != nil && w.open.begun == int64(p.Delivered); {
+	case !isBegun && p.Delivered > 0 && p.Partial:
+		return nil // its last step reports the loss
+	case !isBegun && p.Delivered > 0:
+		err = errBeginningLost
+	case !w.space.take(int64(p.Size())):
 		err = errNoSpace
-	} else if w.open == nil {
-		w.open, err = w.disk.create(w.series, p.stream, room.DVR.Keep, p.Piece)
+	case w.open == nil || w.open.stream != p.stream:
+		err = w.nextChunk(p)
 	}
-	if err == nil {
+	if err == nil && p.Partial {
+		err = w.open.extend(p.Piece)
+	} else if err == nil {
 		err = w.open.append(p.Piece)
 	}
 	if err != nil && w.open != nil {
 		w.closeChunk()
 	}
+	return err
+}
+
+// endsChunk reports whether a piece cannot begin in the open chunk. A chunk also ends where the past
+// was erased, so that all of that can be deleted, and where keep changes.
+func (w *writer) endsChunk(p queuedPiece, settings *cluster.DVR) bool {
+	c, erased := w.open, erasedBefore(settings)
+	return c.stream != p.stream || c.keep != settings.Keep || c.begun > 0 || p.Number != c.first+c.count ||
+		c.isFull(p.Piece, w.space.maxChunk()) || c.from < erased && erased <= millisOf(p.Date)
+}
+
+// nextChunk opens a chunk for a piece. That may have begun in another, before its audience was verified.
+func (w *writer) nextChunk(p queuedPiece) error {
+	next, err := w.disk.create(w.series, p.stream, w.keep, p.Piece)
+	if err != nil {
+		return err
+	}
+	if w.open != nil {
+		err = next.takeBegun(w.open)
+		w.closeChunk()
+	}
+	w.open = next
 	return err
 }
 
@@ -224,13 +269,21 @@ func (w *writer) finishPiece(err error) {
 	p, wasBroken := w.queue[0], w.broken
 	w.queue, w.queued = slices.Delete(w.queue, 0, 1), w.queued-p.Size()
 	w.account.Set(int64(w.queued))
+	w.openSize = 0
+	if w.open != nil {
+		w.openSize = w.open.bytes + w.open.begun
+	}
+	if p.Partial && err == nil {
+		w.mu.Unlock()
+		return
+	}
 	w.broken = err != nil
 	if err != nil {
 		w.cause = CauseDisk
 		w.lost.add(CauseDisk, p.Duration)
-	} else if w.open != nil {
+	} else if w.open != nil && w.open.count > 0 {
 		w.listed, w.stored = w.open.chunk, true
-		if len(w.queue) == 0 {
+		if !slices.ContainsFunc(w.queue, func(p queuedPiece) bool { return !p.Partial }) {
 			w.cause = ""
 		}
 	}
@@ -244,7 +297,7 @@ func (w *writer) finishPiece(err error) {
 func (w *writer) closeChunk() {
 	isRemoved := w.open.isRemoved()
 	if err := w.open.close(); isRemoved {
-		w.lost.add(CauseDisk, w.open.to.sub(w.open.from))
+		w.lost.add(CauseDisk, max(0, w.open.to.sub(w.open.from)))
 		w.log.Error("the last minutes of the room's DVR video are lost, because their file was removed", "room", w.series.room, "dir", w.disk.dir)
 	} else if err != nil {
 		w.log.Error("the last minutes of the room's past are hidden until the node restarts", "room", w.series.room, "err", err)
@@ -253,7 +306,7 @@ func (w *writer) closeChunk() {
 	w.open = nil
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.listed = chunk{}
+	w.listed, w.openSize = chunk{}, 0
 }
 
 // unfinished returns the open chunk of a series, whose count is 0 if there is none, and the
@@ -306,7 +359,7 @@ func (ws *writers) openBytes() map[series]int64 {
 	defer ws.mu.Unlock()
 	sizes := make(map[series]int64, len(ws.active))
 	for s, w := range ws.active {
-		sizes[s] = w.listed.bytes
+		sizes[s] = w.openSize
 	}
 	return sizes
 }

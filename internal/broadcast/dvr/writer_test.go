@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestHungDiskBlocksNoPackager holds the lock that a writer needs for its first file.
-func TestHungDiskBlocksNoPackager(t *testing.T) {
+// TestHungDiskBlocksNoSegmenter holds the lock that a writer needs for its first file.
+func TestHungDiskBlocksNoSegmenter(t *testing.T) {
 	t.Parallel()
 	n, start := startNode(t), time.Now().Add(-10*time.Minute)
 	room := n.createRoom("demo", time.Hour)

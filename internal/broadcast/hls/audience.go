@@ -2,7 +2,6 @@ package hls
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -10,7 +9,7 @@ import (
 
 // A generation is either private or public for all of its life. So a room that opens lists
 // nothing from before, and the URLs of a room that closes lead to nothing from after. In a room
-// with dvr it is also either locked or unlocked, and either stored or not.
+// with dvr it is also either locked or unlocked, like the stored spans.
 //
 // A request says whether its node found the room public, and at which revision. The caches
 // keep such requests apart, and the owner compares them with its own settings.
@@ -26,7 +25,7 @@ type audience struct {
 	storage
 }
 
-// storage says how a stream is stored. It is zero in a room without dvr.
+// storage says how a room is stored. It is zero in a room without dvr.
 type storage struct {
 	dvr    int64 // cluster.DVR.Started, in Unix nanoseconds
 	locked bool
@@ -73,10 +72,8 @@ func (o *origin) noteAudience(before, after cluster.Room) {
 	suits := func(r cluster.Room) bool {
 		return (!st.audience.public || o.cfg.IsPublic(r)) && storageOf(r) == st.audience.storage
 	}
-	switch {
-	case suits(before) && !suits(after):
-		st.markOutdated(time.Now())
-	case st.audience.public && !o.cfg.IsPublic(before), st.audience.dvr != 0 && before.Locked && !st.audience.locked:
-		st.markOutdated(time.Time{}) // it may begin with a keyframe from before
+	mayHaveEarlierKeyframe := st.audience.public && !o.cfg.IsPublic(before) || st.audience.dvr != 0 && before.Locked && !st.audience.locked
+	if suits(before) && !suits(after) || mayHaveEarlierKeyframe {
+		st.outdated.Store(true)
 	}
 }

@@ -53,10 +53,8 @@ type stream struct {
 	room     string
 	created  int64 // as in Request
 	audience audience
-	began    clockReading
-	outdated atomic.Pointer[time.Time] // since when its audience has changed, or may have; nil if it has not
-	sinks    atomic.Int32              // its packagers that are being stored
-	revision atomic.Uint64             // the latest of the room that its audience was checked with
+	outdated atomic.Bool   // its audience has changed, or may have
+	revision atomic.Uint64 // the latest of the room that its audience was checked with
 	used     time.Time
 
 	mu       chanlock.Mutex     // guards the fields below; held while a handover is fetched
@@ -149,7 +147,7 @@ func (o *origin) packagerFor(ctx context.Context, r Request) (*packager.Packager
 		if err != nil {
 			return nil, err
 		}
-		if st.isOutdated() || !st.audience.covers(a) {
+		if st.outdated.Load() || !st.audience.covers(a) {
 			o.remove(st)
 			continue
 		}
@@ -199,7 +197,7 @@ func (o *origin) streamFor(r Request, a audience) (*stream, error) {
 	}
 	st := o.streams[r.room]
 	if st == nil {
-		st = &stream{room: r.room, created: r.created, audience: a, began: readClocks(), used: time.Now()}
+		st = &stream{room: r.room, created: r.created, audience: a, used: time.Now()}
 		st.revision.Store(r.revision)
 		o.streams[r.room] = st
 	} else if r.IsPlaylist() { // requests for media are not authorized
@@ -249,7 +247,7 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 		o.cfg.Rooms.DropKeyframes(st.room)
 	}
 	p, err := packager.Start(packager.Config{
-		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, OpenSink: o.sinkFor(st), Silence: &o.silence, Memory: o.cfg.Memory, Log: o.cfg.Log,
+		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, Silence: &o.silence, Memory: o.cfg.Memory, Log: o.cfg.Log,
 		Hold: func(publication string, w transcode.Want) func() {
 			return o.cfg.Transcoder.Hold(st.room, publication, w)
 		},
@@ -257,12 +255,6 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 		CanTranscode: func(publication string) bool { return o.cfg.Transcoder.CanTranscode(st.room, publication) },
 
 		ReconnectWindow: func() time.Duration { return o.cfg.ReconnectWindow(st.room) },
-		Erased: func() (erased time.Time) {
-			if room, _ := o.cfg.Node.Registry.Room(st.room); room.DVR != nil {
-				erased = room.DVR.Erased
-			}
-			return erased
-		},
 	})
 	if err != nil {
 		o.packagers.Add(-1)
@@ -325,7 +317,7 @@ func (o *origin) apply(c cluster.Change) {
 	case cluster.Reloaded: // a snapshot hides the changes that led to it
 		for _, st := range o.list() {
 			if room, _ := o.cfg.Node.Registry.Room(st.room); room.Revision != st.revision.Load() {
-				st.markOutdated(time.Time{})
+				st.outdated.Store(true)
 				o.cfg.Rooms.DropKeyframes(st.room)
 			}
 		}
@@ -360,16 +352,16 @@ func (o *origin) reconcile(ctx context.Context, name string) {
 func (o *origin) isWanted(st *stream) bool {
 	room, _ := o.cfg.Node.Registry.Room(st.room)
 	return room.HLS && room.Created.UnixNano() == st.created && o.cfg.IsPublic(room) == st.audience.publicHere &&
-		storageOf(room) == st.audience.storage && !st.isOutdated()
+		storageOf(room) == st.audience.storage && !st.outdated.Load()
 }
 
-// sweep removes the streams that are idle, unwanted or misdated, or that a new owner has not fetched.
+// sweep removes the streams that are idle or unwanted, or that a new owner has not fetched.
 func (o *origin) sweep(now time.Time) {
 	for _, st := range o.list() {
 		o.mu.Lock()
-		idle := now.Sub(st.used) >= idleTimeout && st.sinks.Load() == 0
+		idle := now.Sub(st.used) >= idleTimeout
 		o.mu.Unlock()
-		if idle || !o.isWanted(st) || st.isMisdated() || o.isAbandoned(st, now) {
+		if idle || !o.isWanted(st) || o.isAbandoned(st, now) {
 			o.remove(st)
 		} else if st.mu.TryLock() { // a handover must not delay the other rooms
 			o.retire(st)

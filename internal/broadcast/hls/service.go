@@ -16,7 +16,6 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/broadcast/hls/packager"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -64,9 +63,7 @@ type Config struct {
 	// ReconnectWindow returns how long a room's stream continues without a program.
 	ReconnectWindow func(room string) time.Duration
 	// Demand, if set, starts the on-demand sources of a publication. It gives their room an owner.
-	Demand func(ctx context.Context, room, publication string)
-	// Store returns the receiver of a generation of a room with dvr.
-	Store    func(Generation) packager.Sink
+	Demand   func(ctx context.Context, room, publication string)
 	InFlight *inflight.Budget // counts the requests of other nodes
 	Memory   *memory.Ledger
 

@@ -42,7 +42,7 @@ type Frame struct {
 }
 
 // Reader reads the frames of a track. Video begins at the cached keyframe, and resumes
-// at a keyframe after each gap. Only one goroutine may call Read and Skip.
+// at a keyframe after each gap. Only one goroutine may call Read, Poll and Skip.
 type Reader struct {
 	queue           packetQueue
 	config          frames.Config
@@ -66,6 +66,33 @@ type Reader struct {
 // Tap starts reading a track. It returns frames.ErrCodec for an unknown codec. The Reader
 // does not notice the end of the track: close it when the track leaves its room's offers.
 func Tap(t *sfu.Track, account *memory.Account) (*Reader, error) {
+	r, err := newTrackReader(t, account)
+	if err == nil {
+		r.stop = t.Feed(&r.queue, 0)
+	}
+	return r, err
+}
+
+// TapForStorage is like Tap for an sfu.StorageOutput, which is read with Poll. start returns the
+// sequence number after which it begins, as for Track.Feed.
+func TapForStorage(t *sfu.Track, account *memory.Account, start func() uint64) (*Reader, error) {
+	r, err := newTrackReader(t, account)
+	if err != nil {
+		return nil, err
+	}
+	r.queue.limit, r.queue.ready, r.config.Hold = maxVideoQueue, nil, videoHold
+	r.restart()
+	out, after := sfu.StorageOutput{Output: &r.queue}, start()
+	r.stop = t.Feed(out, after)
+	if again := start(); after == 0 && again != 0 { // the first packet may have come in between
+		r.stop()
+		r.Skip()
+		r.stop = t.Feed(out, again)
+	}
+	return r, nil
+}
+
+func newTrackReader(t *sfu.Track, account *memory.Account) (*Reader, error) {
 	offer := t.Offer()
 	r, err := newReader(offer.Kind, offer.Codec, t.RequestKeyframe)
 	if err != nil {
@@ -73,7 +100,6 @@ func Tap(t *sfu.Track, account *memory.Account) (*Reader, error) {
 	}
 	r.queue.account, r.incomplete = account.Part(memory.Queues), account.Part(memory.Queues)
 	r.queue.account.OnShrink(r.queue.shrink)
-	r.stop = t.Feed(&r.queue, 0)
 	return r, nil
 }
 
@@ -104,7 +130,7 @@ func (r *Reader) Read(ctx context.Context) (Frame, error) {
 			return Frame{}, io.EOF
 		default:
 		}
-		if f, ok := r.next(); ok {
+		if f, ok := r.Poll(); ok {
 			return f, nil
 		}
 		var poll <-chan time.Time
@@ -121,8 +147,8 @@ func (r *Reader) Read(ctx context.Context) (Frame, error) {
 	}
 }
 
-// next returns a frame if one is ready.
-func (r *Reader) next() (Frame, bool) {
+// Poll returns a frame if one is ready.
+func (r *Reader) Poll() (Frame, bool) {
 	defer func() { r.incomplete.SetRounded(r.asm.Buffered()) }()
 	for drained := false; ; {
 		if u, ok := r.asm.Next(r.now); ok {
@@ -179,6 +205,9 @@ func (r *Reader) frame(u frames.Unit) Frame {
 	r.time, r.arrived, r.gap = f.Time, f.Arrived, false
 	return f
 }
+
+// Flush makes the frames that have arrived ready, without waiting for any packet that they lack.
+func (r *Reader) Flush() { r.queue.Hold() }
 
 // Skip drops everything that has not been read. Video resumes at the next keyframe,
 // which Read requests.

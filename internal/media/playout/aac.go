@@ -47,6 +47,7 @@ type AACEncoder struct {
 	out     chan AudioFrame
 
 	origin   time.Duration // ffmpeg's time of a process's first input
+	pause    time.Duration // see AllowPauses
 	encoding bool          // the last frame was queued; only Write uses it
 }
 
@@ -58,7 +59,7 @@ func NewAACEncoder(format *frames.Track, tool *ffmpeg.Tool, name string, account
 // Write queues a frame, or drops it if ffmpeg is not reading. It returns false for a frame that
 // already has the encoder's format. The caller uses that unchanged, and ffmpeg ends.
 func (e *AACEncoder) Write(track *frames.Track, f AudioFrame) (taken bool) {
-	taken = !sameAudio(track, e.format)
+	taken = !SameAudio(track, e.format)
 	if taken || e.encoding {
 		select {
 		case e.in <- aacInput{f, track}:
@@ -68,6 +69,12 @@ func (e *AACEncoder) Write(track *frames.Track, f AudioFrame) (taken bool) {
 	}
 	return taken
 }
+
+// AllowPauses keeps ffmpeg running while its input pauses for up to d. Call it before Run.
+func (e *AACEncoder) AllowPauses(d time.Duration) { e.pause = d }
+
+// IsFull reports whether Write would drop a frame.
+func (e *AACEncoder) IsFull() bool { return len(e.in) == cap(e.in) }
 
 // Frames returns the output. It has holes where ffmpeg has failed.
 func (e *AACEncoder) Frames() <-chan AudioFrame { return e.out }
@@ -96,12 +103,12 @@ func (e *AACEncoder) encode(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if sameAudio(first.track, e.format) {
+	if SameAudio(first.track, e.format) {
 		return ffmpeg.ErrInterrupted
 	}
 	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), e.format.Rate, e.format.Channels, ffmpeg.OutputURL(0)))
 	cmd := ffmpeg.Command{Name: e.name, Account: e.account, Args: args, Outputs: 1, Urgent: true}
-	timeouts := ffmpeg.Timeouts{Startup: aacStartup, Stall: aacStall, Continuous: true}
+	timeouts := ffmpeg.Timeouts{Startup: aacStartup, Stall: aacStall + e.pause, Continuous: true}
 	write := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.feed(ctx, c, first) }
 	read := func(ctx context.Context, c *ffmpeg.Conversion) error { return e.collect(ctx, c, first.At) }
 	return e.tool.Convert(ctx, cmd, timeouts, write, read)
@@ -113,7 +120,7 @@ func (e *AACEncoder) feed(ctx context.Context, to io.Writer, first aacInput) err
 	if err != nil {
 		return err
 	}
-	for f := first; sameAudio(f.track, first.track); {
+	for f := first; SameAudio(f.track, first.track); {
 		if err := w.Write((e.origin + f.At - first.At).Milliseconds(), true, f.Data); err != nil {
 			return fmt.Errorf("writing to ffmpeg: %w", err)
 		}

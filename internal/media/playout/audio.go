@@ -39,6 +39,7 @@ func Silence(t *frames.Track) AudioFrame {
 	return AudioFrame{Data: frames.Silence(t.Codec), Duration: SilenceDuration}
 }
 
-func sameAudio(a, b *frames.Track) bool {
+// SameAudio reports whether two audio tracks have the same format.
+func SameAudio(a, b *frames.Track) bool {
 	return a.Codec == b.Codec && a.Rate == b.Rate && a.Channels == b.Channels
 }

@@ -45,12 +45,11 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 	pending := p.rungs.pending(&p.program, now)
 	active := slices.ContainsFunc(layers, func(l *playout.Layer) bool { return l.Active })
 	eligible := func(l *playout.Layer) bool { return l.Active || !p.announced() && (l.Derived || !active) }
-	if !p.announced() && len(p.slots) > 0 {
-		first := p.slots[0]
+	if !p.announced() {
 		p.slots = slices.DeleteFunc(p.slots, func(s *slot) bool {
-			return !p.mustStore(s, first) && !slices.ContainsFunc(layers, func(l *playout.Layer) bool { return s.matches(l) && eligible(l) })
+			return !slices.ContainsFunc(layers, func(l *playout.Layer) bool { return s.matches(l) && eligible(l) })
 		})
-	} else if p.announced() {
+	} else {
 		p.markTops()
 	}
 	if err := p.checkCodec(layers, now); err != nil {
@@ -71,14 +70,8 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 		}
 		chosen = append(chosen, l)
 	}
-	return p.applyChoice(ctx, chosen, now)
-}
-
-// mustStore reports whether a slot has the beginning of a stored stream, and so outlasts its layer:
-// until the publisher returns, or until the repair rung continues it.
-func (p *pipeline) mustStore(s, first *slot) bool {
-	isRepaired := s == first && s.rendition.Codec == frames.H264 && p.rungs.replacesSource()
-	return p.sink != nil && len(s.frames) > 0 && (p.program.Publication == "" || isRepaired)
+	p.applyChoice(ctx, chosen, now)
+	return nil
 }
 
 // checkCodec returns errCodec if the video renditions will get nothing from this publisher. Rungs
@@ -106,7 +99,7 @@ func (p *pipeline) markTops() {
 }
 
 // applyChoice aims each slot at its chosen layer, and updates what the window knows of them.
-func (p *pipeline) applyChoice(ctx context.Context, chosen []*playout.Layer, now time.Duration) error {
+func (p *pipeline) applyChoice(ctx context.Context, chosen []*playout.Layer, now time.Duration) {
 	var edits []func()
 	for i, s := range p.slots {
 		l, r := chosen[i], s.rendition
@@ -132,9 +125,9 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*playout.Layer, now
 		s.aim(p.inputs.open(ctx, l.Track), &p.program, now)
 	}
 	if len(edits) == 0 {
-		return nil
+		return
 	}
-	return p.muxer.window.update(func() {
+	p.muxer.window.update(func() {
 		for _, edit := range edits {
 			edit()
 		}

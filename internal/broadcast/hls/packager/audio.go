@@ -43,9 +43,7 @@ func (p *pipeline) assignAudio(ctx context.Context) error {
 			return err
 		}
 		if p.started {
-			if err := p.muxer.window.update(p.register); err != nil {
-				return err
-			}
+			p.muxer.window.update(p.register)
 		}
 	}
 	if track := p.audioFor(p.muxer.sound); track != nil {

@@ -8,7 +8,6 @@
 //	AACEncoder  runs ffmpeg
 //	muxer       cuts the videoQueues and the audioQueue into parts and segments
 //	window      stores those, renders the playlists and answers requests
-//	joiner      joins closed segments into pieces, for a room that stores its past
 //
 // Package playout has the set of inputs, the pacer and the encoder.
 // The pacer, the muxer and its queues do no I/O and read no clock.

@@ -27,10 +27,9 @@ const (
 // filler is the state from which a videoQueue makes parts while no frames arrive. Browsers
 // stop the audio too when the video has a hole, so a gap is the last resort.
 type filler struct {
-	format  *cmaf.Format  // of the last part; nil before the first
-	idle    time.Duration // length of the parts since the last frame
-	still   playout.Still
-	keyTime time.Duration // of the still picture
+	format *cmaf.Format  // of the last part; nil before the first
+	idle   time.Duration // length of the parts since the last frame
+	still  playout.Still
 
 	black       *playout.Black // nil until it is needed after a frame
 	blackFormat *cmaf.Format
@@ -40,9 +39,6 @@ type filler struct {
 // shown records a frame that went into a part.
 func (s *filler) shown(f frame) {
 	s.format, s.idle, s.black = f.format, 0, nil
-	if f.key {
-		s.keyTime = f.at
-	}
 	s.still.Show(f.format.Track.Codec, f.data, f.key)
 }
 

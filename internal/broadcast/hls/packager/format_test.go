@@ -28,7 +28,8 @@ func FuzzDecodeHandover(f *testing.F) {
 	b := newBench(f, minTarget, frames.AAC, frames.H264)
 	b.feed(2500*time.Millisecond, 1, 25)
 	var seed bytes.Buffer
-	if err := b.window.update(b.endSegment); err != nil || b.window.handover(b.at, b.at).Encode(&seed) != nil {
+	b.window.update(b.endSegment)
+	if b.window.handover(b.at, b.at).Encode(&seed) != nil {
 		f.Fatal("no seed")
 	}
 	f.Add(seed.Bytes())
@@ -37,10 +38,7 @@ func FuzzDecodeHandover(f *testing.F) {
 		if err != nil {
 			return
 		}
-		w, err := h.window(time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := h.window(time.Now())
 		for _, o := range w.objects {
 			if o.part >= 0 && len(o.bytes()) == 0 {
 				t.Error("got an empty part")

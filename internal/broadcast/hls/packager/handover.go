@@ -38,7 +38,6 @@ type handoverState struct {
 	LastLive        time.Duration // when the room last had a program; 0 from an older node
 	Sequence        int
 	Discontinuities int
-	Pieces          int // how many the generation has had
 	Renditions      []*rendition
 }
 
@@ -99,13 +98,13 @@ func (w *window) handover(position, lastLive time.Duration) *Handover {
 }
 
 // window returns a window that continues h after a discontinuity.
-func (h *Handover) window(now time.Time) (*window, error) {
+func (h *Handover) window(now time.Time) *window {
 	s := &h.state
 	pause := min(max(now.Sub(s.Date), 0), maxHandoverPause)
 	w := newWindow(now.Add(-s.Position - pause))
 	w.generation, w.key, w.target, w.sequence, w.discontinuities = s.Generation, s.Key, s.Target, s.Sequence, s.Discontinuities
 	w.holdBack = min(max(s.HoldBack, minHoldBack), maxHoldBack)
-	return w, w.update(func() {
+	w.update(func() {
 		w.renditions = cloneRenditions(s.Renditions)
 		for _, r := range w.renditions {
 			for _, segment := range r.Segments {
@@ -115,6 +114,7 @@ func (h *Handover) window(now time.Time) (*window, error) {
 		}
 		w.discontinuity()
 	})
+	return w
 }
 
 // cloneRenditions copies renditions, but shares their segments.

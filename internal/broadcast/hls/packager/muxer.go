@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -51,10 +50,8 @@ type videoOutput struct {
 type muxer struct {
 	window *window
 	video  []*videoOutput
-	audio  *audioQueue      // nil without audio
-	sound  *rendition       // of audio
-	joiner joiner           // is used if the window keeps frames
-	erased func() time.Time // as in Config
+	audio  *audioQueue // nil without audio
+	sound  *rendition  // of audio
 
 	at           time.Duration // the start of the next part
 	segmentStart time.Duration
@@ -72,12 +69,11 @@ func (m *muxer) margin() time.Duration {
 	return targetMargin
 }
 
-// begin starts the first segment, with all renditions so far. With mayJoinLater, it leaves out those
-// whose frames begin after its first part.
-func (m *muxer) begin(at time.Duration, mayJoinLater bool) {
+// begin starts the first segment, with all renditions so far.
+func (m *muxer) begin(at time.Duration) {
 	m.at, m.segmentStart = at, at
 	for _, v := range m.video {
-		v.active = !mayJoinLater || len(v.times) == 0 || v.has(at+partTarget)
+		v.active = true
 		v.startAt(at)
 	}
 	m.joinAudio()
@@ -92,11 +88,11 @@ func (m *muxer) joinAudio() {
 }
 
 // advance writes the parts that are due and publishes them.
-func (m *muxer) advance(now time.Duration) error {
+func (m *muxer) advance(now time.Duration) {
 	if !m.ready(now) {
-		return nil
+		return
 	}
-	return m.window.update(func() {
+	m.window.update(func() {
 		m.writePart()
 		for m.ready(now) {
 			m.writePart()
@@ -208,9 +204,6 @@ func (m *muxer) planFills() (fills map[*videoOutput]fillKind, changed bool) {
 		case v.has(horizon):
 			next = v.frames[0].format
 		default:
-			if m.erased != nil && m.window.epoch.Add(v.keyTime).Before(m.erased()) {
-				v.still = playout.Still{} // repeating it would store erased frames again
-			}
 			fills[v] = v.fillKind(slices.ContainsFunc(m.video, func(o *videoOutput) bool {
 				return o.active && o.has(horizon) && o.codec == v.codec
 			}))
@@ -272,8 +265,5 @@ func (m *muxer) endSegment() {
 		m.writeAudio(true)
 	}
 	m.window.endSegment()
-	if m.window.keepsFrames {
-		m.joiner.add(m.window, m.segmentStart, m.at)
-	}
 	m.segmentStart = m.at
 }

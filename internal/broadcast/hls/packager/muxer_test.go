@@ -48,16 +48,14 @@ func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs
 		w.renditions = append(w.renditions, b.sound)
 	}
 	w.target = target
-	b.begin(b.now, false)
+	b.begin(b.now)
 	return b
 }
 
 func (b *bench) step(d time.Duration) {
 	b.t.Helper()
 	b.now += d
-	if err := b.advance(b.now); err != nil {
-		b.t.Fatal(err)
-	}
+	b.advance(b.now)
 	if _, isBenchmark := b.t.(*testing.B); isBenchmark || b.at == b.checked {
 		return
 	}

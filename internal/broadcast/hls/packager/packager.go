@@ -34,14 +34,10 @@ type Config struct {
 	CanTranscode func(publication string) bool
 	// ReconnectWindow returns how long the stream continues without a program.
 	ReconnectWindow func() time.Duration
-	// OpenSink, if set, returns the receiver of a generation's pieces.
-	OpenSink func(generation string) Sink
-	// Erased, if set, returns the time before which no picture may be repeated.
-	Erased  func() time.Time
-	Resume  *Handover // continues another packager's generation; may be nil
-	Silence *Silence  // may be nil
-	Memory  *memory.Ledger
-	Log     *slog.Logger
+	Resume          *Handover // continues another packager's generation; may be nil
+	Silence         *Silence  // may be nil
+	Memory          *memory.Ledger
+	Log             *slog.Logger
 }
 
 // Packager packages one generation of a room's program. It is safe for concurrent use. The
@@ -53,7 +49,6 @@ type Packager struct {
 	done     chan struct{}
 	end      time.Duration // of the last segment; valid once done is closed
 	lastLive time.Duration // when the room last had a program; likewise
-	pieces   int           // how many the generation has had; likewise
 }
 
 // Start starts packaging and returns at once. It returns ErrNotLive if the room has no
@@ -71,11 +66,7 @@ func Start(cfg Config) (*Packager, error) {
 	var lastLive time.Duration
 	if cfg.Resume != nil {
 		lastLive = cfg.Resume.state.LastLive
-		w, err := cfg.Resume.window(time.Now())
-		if err != nil {
-			return nil, err
-		}
-		m = muxer{window: w, at: cfg.Resume.state.Position, segmentStart: cfg.Resume.state.Position, joiner: joiner{next: cfg.Resume.state.Pieces}}
+		m = muxer{window: cfg.Resume.window(time.Now()), at: cfg.Resume.state.Position, segmentStart: cfg.Resume.state.Position}
 	} else if info, err := cfg.Rooms.Info(cfg.Room); err != nil || info.Program == "" {
 		return nil, ErrNotLive
 	}
@@ -89,7 +80,7 @@ func Start(cfg Config) (*Packager, error) {
 		account.Close()
 		return nil, fmt.Errorf("following the room: %w", err)
 	}
-	m.window.account, m.erased = account, cfg.Erased
+	m.window.account = account
 	m.window.charge(0)
 	if cfg.Memory != nil {
 		m.window.segmentLimit = int(min(max(cfg.Memory.ProcessLimit()/64, minSegmentLimit), maxSegmentLimit))
@@ -105,9 +96,6 @@ func Start(cfg Config) (*Packager, error) {
 			log:    cfg.Log, deliveries: make(chan delivery, deliveryQueue),
 		},
 	}
-	if cfg.OpenSink != nil {
-		pipe.sink, m.window.keepsFrames = cfg.OpenSink(m.window.generation), true
-	}
 	ctx, cancel := context.WithCancelCause(context.Background()) //nolint:forbidigo // it outlives the request that starts it
 	p := &Packager{window: m.window, absence: &pipe.absence, cancel: cancel, done: make(chan struct{})}
 	account.OnEnd(p.abandon)
@@ -118,8 +106,8 @@ func Start(cfg Config) (*Packager, error) {
 // abandon ends the stream for lack of memory, and turns all its segments into gaps.
 func (p *Packager) abandon() {
 	p.cancel(memory.ErrShort)
-	<-p.done                                                  // it waits for no peer
-	_ = p.window.update(func() { p.window.abandoned = true }) // an error of writing has been reported
+	<-p.done // it waits for no peer
+	p.window.update(func() { p.window.abandoned = true })
 }
 
 func (p *Packager) run(ctx context.Context, pipe *pipeline) {
@@ -135,17 +123,11 @@ func (p *Packager) run(ctx context.Context, pipe *pipeline) {
 	if errors.Is(reason, errCodec) || errors.Is(reason, errNoAAC) {
 		reason = ErrClosed // a new generation can serve the request
 	}
-	// A failure to write the last audio leaves a gap, which nobody could act on.
-	_ = p.window.update(func() {
+	p.window.update(func() {
 		pipe.muxer.endSegment()
 		p.window.ended, p.window.stopped = ended, reason
 	})
-	if pipe.sink != nil {
-		pipe.muxer.joiner.finish()
-		pipe.muxer.joiner.deliver(pipe.sink)
-		pipe.sink.Close()
-	}
-	p.end, p.lastLive, p.pieces = pipe.muxer.at, pipe.lastLive, pipe.muxer.joiner.next
+	p.end, p.lastLive = pipe.muxer.at, pipe.lastLive
 }
 
 // Absence returns how long the room has had no program.
@@ -203,11 +185,7 @@ func (p *Packager) Ended() bool {
 // returns nil if the stream has ended or was not playable yet.
 func (p *Packager) Handover() *Handover {
 	p.Close()
-	h := p.window.handover(p.end, p.lastLive)
-	if h != nil {
-		h.state.Pieces = p.pieces
-	}
-	return h
+	return p.window.handover(p.end, p.lastLive)
 }
 
 // Close stops packaging and waits for its goroutines and for ffmpeg. Blocked requests fail

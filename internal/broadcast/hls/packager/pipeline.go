@@ -35,7 +35,6 @@ var (
 // pipeline is the state of a Packager's goroutine.
 type pipeline struct {
 	cfg      Config
-	sink     Sink // nil if nothing is stored
 	follower *sfu.Follower
 	muxer    muxer
 	inputs   inputs
@@ -94,9 +93,7 @@ func (p *pipeline) run(ctx context.Context) error {
 			err = p.tick(ctx)
 		}
 		if err == nil && p.started {
-			p.muxer.joiner.lastLive = p.lastLive
-			err = p.muxer.advance(p.now())
-			p.muxer.joiner.deliver(p.sink)
+			p.muxer.advance(p.now())
 		}
 		p.queues.SetRounded(p.queuedBytes())
 	}

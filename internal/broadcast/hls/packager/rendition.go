@@ -53,11 +53,6 @@ type segment struct {
 	// open has the data of each part until the segment is closed. One slice that grew with the
 	// parts would leave ever larger holes in the heap.
 	open [][]byte
-
-	// Only a window with keepsFrames sets these, for the joiner.
-	format     *cmaf.Format
-	frames     []Frame
-	hasPicture bool // some video is the publisher's
 }
 
 // size returns the bytes of the segment's media.

@@ -33,14 +33,12 @@ func (p *pipeline) tryStart(now time.Duration) error {
 	if int64(p.queuedBytes()) > max(p.queues.Allowance(), minStartupBytes) {
 		waited = maxStartup // only the start drains the queues
 	}
-	if _, isStored := p.firstStored(); isStored && p.program.Publication == "" {
-		waited = maxStartup // nothing more is coming
-	}
 	if p.resumed {
 		if waited < resumeWait && slices.ContainsFunc(p.slots, func(s *slot) bool { return s.target != nil && len(s.frames) == 0 }) {
 			return nil
 		}
-		return p.start(p.muxer.at, p.muxer.window.target)
+		p.start(p.muxer.at, p.muxer.window.target)
+		return nil
 	}
 	for _, s := range p.slots {
 		s.dropAnsweredGOP()
@@ -62,9 +60,7 @@ func (p *pipeline) tryStart(now time.Duration) error {
 			at = max(at, s.times[0])
 		}
 	}
-	if storedFrom, isStored := p.firstStored(); isStored {
-		at = storedFrom
-	} else if at == 0 {
+	if at == 0 {
 		at = p.launched
 	}
 	if longest > minTarget-targetMargin && p.rungs.available() && !p.rungs.longGOP && waited < maxStartup {
@@ -72,18 +68,8 @@ func (p *pipeline) tryStart(now time.Duration) error {
 		return nil
 	}
 	target := (longest + p.muxer.margin() + time.Second - 1).Truncate(time.Second)
-	return p.start(at, min(max(target, minTarget), maxTarget))
-}
-
-// firstStored returns the time of the publisher's first frame, if the stream is stored. A live
-// stream begins when all renditions have frames, but a stored one must not lose its beginning.
-func (p *pipeline) firstStored() (at time.Duration, ok bool) {
-	for _, s := range p.slots {
-		if p.sink != nil && !s.rendition.Derived && len(s.times) > 0 && (!ok || s.times[0] < at) {
-			at, ok = s.times[0], true
-		}
-	}
-	return at, ok
+	p.start(at, min(max(target, minTarget), maxTarget))
+	return nil
 }
 
 // dropAnsweredGOP drops a long cached GOP that the first keyframe request has ended. A browser
@@ -171,9 +157,9 @@ func (p *pipeline) measureGOP(s *slot, now time.Duration) (length time.Duration,
 	return length, (known || length >= maxTarget || s.bytes > maxQueueBytes/2) && caughtUp
 }
 
-func (p *pipeline) start(at, target time.Duration) error {
+func (p *pipeline) start(at, target time.Duration) {
 	p.started = true
-	return p.muxer.window.update(func() {
+	p.muxer.window.update(func() {
 		p.register()
 		p.muxer.window.target = target
 		if !p.resumed {
@@ -181,6 +167,6 @@ func (p *pipeline) start(at, target time.Duration) error {
 				p.muxer.window.holdBack = max(p.muxer.window.holdBack, holdBackFor(s.times))
 			}
 		}
-		p.muxer.begin(at, p.sink != nil && !p.resumed)
+		p.muxer.begin(at)
 	})
 }

@@ -67,8 +67,7 @@ type window struct {
 	key          []byte    // of the MAC in object names
 	epoch        time.Time // time 0 of the timeline
 	maxBytes     int
-	segmentLimit int  // the bytes at which a segment ends, also without a keyframe
-	keepsFrames  bool // segments locate their frames
+	segmentLimit int // the bytes at which a segment ends, also without a keyframe
 	account      *memory.Account
 	waiters      chan struct{} // a semaphore
 
@@ -83,10 +82,9 @@ type window struct {
 	objects         map[string]object
 	hints           map[string]bool // names of the parts that come next
 	playlists       map[string][]byte
-	multivariant    []byte // nil until the stream is playable
-	captions        string // as in multivariant.Playlist
-	stale           bool   // multivariant must be rendered again
-	writeErr        error
+	multivariant    []byte        // nil until the stream is playable
+	captions        string        // as in multivariant.Playlist
+	stale           bool          // multivariant must be rendered again
 	ended           bool          // the playlists have EXT-X-ENDLIST
 	abandoned       bool          // no media is kept
 	stopped         error         // why nothing more will be written; nil while running
@@ -109,12 +107,12 @@ func newWindow(epoch time.Time) *window {
 
 // shrink obeys a lower allowance.
 func (w *window) shrink() {
-	_ = w.update(func() {}) // the writer reports its own errors
+	w.update(func() {})
 }
 
 // update runs write, renders the playlists and wakes the blocked requests. The methods below
 // may only be called by write.
-func (w *window) update(write func()) error {
+func (w *window) update(write func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	write()
@@ -133,7 +131,6 @@ func (w *window) update(write func()) error {
 	}
 	close(w.changed)
 	w.changed = make(chan struct{})
-	return w.writeErr
 }
 
 // name returns an object's name, which cannot be guessed without a playlist.
@@ -173,9 +170,6 @@ func (w *window) add(r *rendition, at time.Duration, f fragment) {
 		w.bytes += len(data)
 		p.To, p.Independent = p.From+len(data), slices.ContainsFunc(f.samples, func(s cmaf.Sample) bool { return s.Key })
 		w.objects[p.Name] = object{s, len(s.Parts)}
-		if w.keepsFrames {
-			s.addFrames(f, p.To)
-		}
 	}
 	s.Parts, s.open, s.Duration = append(s.Parts, p), append(s.open, data), s.Duration+f.duration
 	s.Frames, s.Filled = s.Frames+len(f.samples), s.Filled || f.filler

@@ -17,24 +17,22 @@ func TestWindowIsBoundedWhileCatchingUp(t *testing.T) {
 	w.renditions, w.maxBytes = []*rendition{r}, 10<<10
 	f := fragment{format: &cmaf.Format{}, duration: defaultPart, samples: []cmaf.Sample{{Key: true, Data: make([]byte, 1<<10)}}}
 	peak := 0
-	err := w.update(func() {
+	w.update(func() {
 		for i := range 100 {
 			w.add(r, time.Duration(i)*defaultPart, f)
 			w.endSegment()
 			peak = max(peak, w.bytes)
 		}
 	})
-	if err != nil || peak > w.maxBytes {
-		t.Errorf("got %d bytes, %v, want at most %d", peak, err, w.maxBytes)
+	if peak > w.maxBytes {
+		t.Errorf("got %d bytes, want at most %d", peak, w.maxBytes)
 	}
 }
 
 func TestInconsistentHandover(t *testing.T) {
 	b := newBench(t, minTarget, frames.AAC, frames.H264)
 	b.feed(2500*time.Millisecond, 1, 25)
-	if err := b.window.update(b.endSegment); err != nil {
-		t.Fatal(err)
-	}
+	b.window.update(b.endSegment)
 	for name, corrupt := range map[string]func(*handoverState){
 		"a position that overflows": func(s *handoverState) { s.Position = math.MaxInt64 },
 		"a name used twice":         func(s *handoverState) { s.Renditions = append(s.Renditions, &rendition{Name: s.Renditions[0].Name}) },

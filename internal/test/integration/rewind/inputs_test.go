@@ -1,10 +1,15 @@
 package rewind_test
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
 
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -45,7 +50,72 @@ func TestRangeBeginsAtAKeyframe(t *testing.T) {
 	})
 }
 
-// TestShowShorterThanAGOP ends while the packager is still measuring the keyframe interval.
+// TestListedSegmentsBeginWithKeyframes follows a growing playlist whose beginning expires.
+func TestListedSegmentsBeginWithKeyframes(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.WithDVR)
+		n.CreateRoom(t, "", `{"name":"demo","hls":true,"dvr":{"keep":60}}`)
+		keyframes := []int{0, 10, 40, 48, 70, 80}
+		fixture.HLSPublish(t, n, "demo", "", videoWithKeyframesAt(keyframes...))
+		time.Sleep(12 * time.Second)
+		seen := 0
+		for range 12 {
+			p := fixture.DVROpen(t, n, fixture.DVRIndex)
+			first, _ := strconv.Atoi(regexp.MustCompile(`MEDIA-SEQUENCE:(\d+)`).FindStringSubmatch(p.Text)[1])
+			for i, path := range p.Segments {
+				want := fmt.Sprintf("%d-%d", 30*keyframes[first+i], 30*keyframes[first+i+1]-1)
+				if got := framesIn(fixture.HLSGet(t, n, "", path).Body); got != want {
+					t.Fatalf("got the frames %s in %s of\n%s\nwant %s", got, path, p.Text, want)
+				}
+			}
+			seen = first + len(p.Segments)
+			time.Sleep(7 * time.Second)
+		}
+		if seen != len(keyframes)-1 {
+			t.Errorf("got %d segments, want one for each complete GOP", seen)
+		}
+	})
+}
+
+// TestLateTrackHasNoGaps reconnects with a track that the span has not had.
+func TestLateTrackHasNoGaps(t *testing.T) {
+	t.Parallel()
+	for late, first := range map[string]func() *recordingtest.Sender{"audio": fixture.HLSVideo, "source": fixture.HLSAudio} {
+		sim.Run(t, func(t *testing.T) {
+			n := fixture.Start(t, fixture.WithDVR)
+			n.CreateRoom(t, "", dvrRoom)
+			p := fixture.HLSPublish(t, n, "demo", "", first())
+			time.Sleep(13 * time.Second)
+			p.Close()
+			fixture.HLSPublish(t, n, "demo", "", fixture.HLSVideo(), fixture.HLSAudio())
+			time.Sleep(10 * time.Second)
+			playlist := fixture.DVRLoad(t, n, strings.Replace(fixture.DVROpen(t, n, fixture.DVRIndex).Path, "source", late, 1))
+			var parts fmp4.Parts
+			for _, path := range playlist.Segments {
+				if err := parts.Unmarshal([]byte(fixture.HLSGet(t, n, "", path).Body)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if strings.Contains(playlist.Text, "EXT-X-GAP") || len(parts) < max(3, len(playlist.Segments)) {
+				t.Fatalf("got %d fragments in\n%s\nwant media in each segment", len(parts), playlist.Text)
+			}
+			end := int64(parts[0].Tracks[0].BaseTime)
+			for i, part := range parts {
+				const twoAudioFrames = 1920
+				start := int64(part.Tracks[0].BaseTime)
+				if max(start-end, end-start) > twoAudioFrames {
+					t.Errorf("%s: got fragment %d at %d, want it at %d", late, i, start, end)
+				}
+				end = start
+				for _, s := range part.Tracks[0].Samples {
+					end += int64(s.Duration)
+				}
+			}
+		})
+	}
+}
+
 func TestShowShorterThanAGOP(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {

@@ -147,12 +147,15 @@ func TestReconnectWindowGivesWay(t *testing.T) {
 		n.CreateRoom(t, "", `{"name":"other","hls":true,"dvr":{},"reconnect_window":1800}`)
 		n.CreateRoom(t, "", dvrRoom)
 		p := publishFor(t, n, "other", 0, 5*time.Second)
+		time.Sleep(time.Second)
+		fixture.HLSGet(t, n, "", "/hls/other/index.m3u8")
 		p.Wait()
 		p.Close()
 		fixture.HLSPublish(t, n, "demo", "", fixture.HLSVideo())
 		time.Sleep(20 * time.Second)
 		fixture.HLSGet(t, n, "overloaded", fixture.HLSIndex)
+		fixture.HLSGet(t, n, "", fixture.DVRIndex) // storing needs no packager
 		time.Sleep(25 * time.Second)
-		fixture.HLSGet(t, n, "", fixture.DVRIndex)
+		fixture.HLSGet(t, n, "", fixture.HLSIndex)
 	})
 }

@@ -220,7 +220,6 @@ func TestFailuresHaveCauses(t *testing.T) {
 		codec  string
 	}{
 		{"disk", func(c *gateway.Config) { c.RecordMinFree = 1 << 60 }, "H264"},
-		{"overloaded", func(c *gateway.Config) { c.HLSMaxRooms = 1 }, "H264"},
 		{"hls-unavailable", func(*gateway.Config) {}, "VP8"},
 	} {
 		t.Run(c.cause, func(t *testing.T) {

@@ -1,0 +1,117 @@
+package dvr
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// maxDateDrift is how far the dates that players derive from durations may be from the stored ones.
+const maxDateDrift = 20 * time.Millisecond
+
+// segment is the pieces that a playlist lists as one file.
+type segment []entry
+
+func (s segment) duration() (d time.Duration) {
+	for _, e := range s {
+		d += e.Duration
+	}
+	return d
+}
+
+// segmentsOf joins the pieces of long GOPs. A listed segment must never change, so it leaves out one
+// whose beginning has expired, and unless isComplete one whose end is still to come.
+func segmentsOf(entries []entry, isComplete bool) (list []segment) {
+	start := 0
+	for i, e := range entries {
+		isLast := i+1 == len(entries)
+		if isLast && (isComplete || !e.Continues) || !isLast && (entries[i+1].chunk != e.chunk || entries[i+1].Joined == e.Joined) {
+			list, start = append(list, entries[start:i+1]), i+1
+		}
+	}
+	first := entries[0]
+	if n := first.Number - first.index.pieces[0].Number; len(list) > 1 && n > 0 && first.index.pieces[n-1].Joined < first.Joined {
+		return list[1:]
+	}
+	return list
+}
+
+// find returns the first media of a rendition in s, or nil. Video counts only if every piece has it.
+func (s segment) find(rendition string) (first *media) {
+	count := 0
+	for _, e := range s {
+		if m := e.find(rendition); m != nil {
+			first, count = cmp.Or(first, m), count+1
+		}
+	}
+	if first != nil && count < len(s) && !s[0].format(first).isAudio() {
+		return nil
+	}
+	return first
+}
+
+// files returns the names of the segment of a rendition and of its initialization section. If s lacks
+// that, they are those of another rendition with the codec of like, or else of filler.
+func (s segment) files(rendition string, like *format) (init, file fileName) {
+	first, m := s[0], s.find(rendition)
+	for _, other := range first.Media {
+		if m == nil && first.format(&other).Track.Codec == like.Track.Codec {
+			m = s.find(other.Rendition)
+		}
+	}
+	init = fileName{chunk: first.chunk.from, isInit: true}
+	file = fileName{chunk: first.chunk.from, number: first.Number - first.chunk.first, more: len(s) - 1}
+	if m != nil {
+		init.number, file.rendition = m.Format, m.Rendition
+	} else {
+		file.rendition = fillerName(like.Track)
+		init.rendition = file.rendition
+	}
+	return init, file
+}
+
+// renderMedia returns the media playlist of a rendition, or nil if no entry has it. Players begin at
+// from, or where they choose if that is 0.
+func renderMedia(entries []entry, rendition string, from millis, isComplete bool) []byte {
+	i := slices.IndexFunc(entries, func(e entry) bool { return e.find(rendition) != nil })
+	if i < 0 {
+		return nil
+	}
+	like, segments := entries[i].format(entries[i].find(rendition)), segmentsOf(entries, isComplete)
+	first, target := entries[0], seconds(entries[0].index.Target)
+	for _, s := range segments {
+		first, target = segments[0][0], max(target, s.duration().Round(time.Second))
+	}
+	b := fmt.Appendf(make([]byte, 0, 256+64*len(segments)), "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:%d\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n",
+		int(target.Seconds()), first.Number-first.Joined, first.Discontinuity)
+	if from != 0 { // some parsers take an offset of 0 for a missing one
+		b = fmt.Appendf(b, "#EXT-X-START:TIME-OFFSET=%.3f\n", max(from.sub(first.Date), time.Millisecond).Seconds())
+	}
+	var listedInit fileName
+	var date time.Time // as players derive it
+	previous := first
+	for _, s := range segments {
+		e, duration := s[0], s.duration()
+		isDiscontinuous := e.Discontinuity != previous.Discontinuity
+		if isDiscontinuous {
+			b = append(b, "#EXT-X-DISCONTINUITY\n"...)
+		}
+		init, file := s.files(rendition, like)
+		if init != listedInit {
+			b, listedInit = fmt.Appendf(b, "#EXT-X-MAP:URI=%q\n", init.appendTo(nil)), init
+		}
+		if isDiscontinuous || e.chunk != previous.chunk || e.Date.time().Sub(date).Abs() > maxDateDrift {
+			date = e.Date.time()
+			b = append(date.AppendFormat(append(b, "#EXT-X-PROGRAM-DATE-TIME:"...), dateLayout), '\n')
+		}
+		b = strconv.AppendFloat(append(b, "#EXTINF:"...), duration.Seconds(), 'f', 5, 64)
+		b = append(file.appendTo(append(b, ",\n"...)), '\n')
+		previous, date = e, date.Add(duration)
+	}
+	if isComplete {
+		b = append(b, "#EXT-X-ENDLIST\n"...)
+	}
+	return b
+}

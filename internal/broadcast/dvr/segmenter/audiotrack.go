@@ -1,0 +1,143 @@
+package segmenter
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
+	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	maxAudioFrame = 200 * time.Millisecond
+	// maxJitter limits how far uneven timestamps may be from the samples, without counting as a hole.
+	maxJitter = 200 * time.Millisecond
+)
+
+// audioTrack turns the frames of successive inputs into one stream without holes.
+//
+// The first frame decides the stored format: AAC stays as it is. Other formats are converted to that
+// one, because few players follow a change within a clip. Without ffmpeg, the stored format changes.
+type audioTrack struct {
+	timeline  *timeline
+	converter converter
+	queue     audioQueue
+	input     *input // may be nil
+
+	source   *frames.Track // of the last frame, or what is expected; nil without audio
+	format   *cmaf.Format  // in which that is stored
+	isChosen bool          // a publisher's frame has decided the format
+	end      time.Duration // of the last frame or silence; 0 before the muxer has begun
+	first    time.Duration // the time of the publisher's first frame
+	reached  time.Duration // the end of the publisher's last frame
+	last     *input        // of that frame
+	jitter   time.Duration
+}
+
+func (a *audioTrack) exists() bool { return a.source != nil }
+
+// expect makes the track silent until its first frame.
+func (a *audioTrack) expect(ctx context.Context, source *frames.Track) {
+	if a.choose(ctx, source) {
+		a.source = &a.format.Track
+	}
+}
+
+// choose sets the stored format for frames of a track, and reports whether there is one.
+func (a *audioTrack) choose(ctx context.Context, source *frames.Track) bool {
+	stored := source
+	switch isAAC := source.Codec == frames.AAC; {
+	case a.isChosen && playout.SameAudio(source, &a.format.Track):
+		return true
+	case isAAC && !a.isChosen:
+	case !a.converter.isAvailable(ctx):
+		if source.Codec == frames.Opus {
+			stored = playout.OpusTrack()
+		} else if !isAAC {
+			return false
+		}
+	case a.isChosen && a.format.Track.Codec == frames.AAC:
+		return true
+	case !isAAC:
+		stored = playout.AACTrack(playout.DefaultAAC())
+	}
+	format, err := cmaf.NewAudioFormat(*stored)
+	if err == nil && !format.Equal(a.format) {
+		a.format = format
+	}
+	return err == nil
+}
+
+// deliver takes the frames that have been read. videoReached is the time of the newest picture.
+func (a *audioTrack) deliver(ctx context.Context, videoReached, now time.Duration) {
+	in := a.input
+	if in == nil || len(in.batch) == 0 {
+		return
+	}
+	defer in.clearBatch()
+	a.timeline.lead(in, true)
+	for _, f := range in.batch {
+		duration := f.track.Duration(f.data)
+		if duration <= 0 || duration > maxAudioFrame || f.track != a.source && !a.choose(ctx, f.track) {
+			continue
+		}
+		a.timeline.place(in, &f, now)
+		a.source, a.isChosen, a.end = f.track, true, cmp.Or(a.end, f.at)
+		if a.end < a.timeline.limit && a.align(ctx, f.at, videoReached) {
+			f.at, a.first = a.end, cmp.Or(a.first, a.end)
+			a.timeline.observe(f)
+			a.emit(ctx, f.data, duration)
+			a.reached, a.last, a.jitter = a.end, in, max(0, a.jitter-duration/100)
+		}
+	}
+}
+
+// align makes the stream end where the input's next frame begins, by adding silence or by moving the
+// timeline. It returns false if other audio has taken that frame's place.
+func (a *audioTrack) align(ctx context.Context, at, videoReached time.Duration) bool {
+	in, silence := a.input, playout.Silence(a.source).Duration
+	isUnbroken := a.last == in && a.reached == a.end
+	tolerance := silence / 2
+	if isUnbroken {
+		tolerance = max(tolerance, playout.MaxAudioDrift)
+	}
+	switch overlap := a.end - at; {
+	case overlap < -tolerance-a.jitter:
+		a.fill(ctx, at+silence/2)
+	case overlap <= playout.MaxAudioDrift && isUnbroken:
+		return true
+	case isUnbroken: // the samples are faster than the timestamps, or those are uneven
+		a.jitter = min(a.jitter+overlap-playout.MaxAudioDrift, maxJitter)
+		at += playout.MaxAudioDrift
+	case overlap <= tolerance:
+	case videoReached > a.end+shortWait/2, a.last != in && (!in.isFresh || overlap < maxOverlap):
+		return false
+	}
+	if isUnbroken && a.reached == a.end || (a.end-at).Abs() > playout.MaxAudioDrift {
+		a.timeline.move(in, a.end-at)
+	}
+	return true
+}
+
+// fill adds silence up to a time.
+func (a *audioTrack) fill(ctx context.Context, until time.Duration) {
+	if a.end >= until {
+		return
+	}
+	for silence := playout.Silence(a.source); a.end+silence.Duration <= until; {
+		a.emit(ctx, silence.Data, silence.Duration)
+	}
+}
+
+func (a *audioTrack) emit(ctx context.Context, data []byte, duration time.Duration) {
+	f := playout.AudioFrame{At: a.end, Duration: duration, Data: data}
+	a.end += duration
+	if a.format.Track.Codec == frames.AAC && !playout.SameAudio(a.source, &a.format.Track) {
+		a.converter.write(ctx, a.source, a.format, f, &a.queue)
+		return
+	}
+	a.converter.finish(&a.queue)
+	a.queue.push(storedAudio{f, a.format, !a.isChosen})
+}

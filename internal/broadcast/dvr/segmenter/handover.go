@@ -1,0 +1,77 @@
+package segmenter
+
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+// maxDateSkew is how far in the future another node's dates may be for its generation to continue here.
+const maxDateSkew = 5 * time.Second
+
+// Handover is the state with which another node continues a generation. Its JSON is a wire format.
+type Handover struct {
+	Generation    string        `json:"generation"`
+	Pieces        int           `json:"pieces"`
+	Joined        int           `json:"joined"`
+	Fragments     int           `json:"fragments"`
+	Discontinuity int           `json:"discontinuity"`
+	Position      time.Duration `json:"position"` // the end of the last piece
+	Date          time.Time     `json:"date"`     // of Position
+	// Present is the time of a frame that arrives at the moment of the handover. Whoever keeps the
+	// Handover for a while adds that time.
+	Present  time.Duration `json:"present"`
+	Absence  time.Duration `json:"absence"` // for which the room has had no program
+	Video    frames.Track  `json:"video"`
+	Audio    *frames.Track `json:"audio"`
+	AudioEnd time.Duration `json:"audio_end"`
+}
+
+func (h *Handover) isUsable() bool {
+	return h.Pieces > 0 && h.Position > 0 && (h.Present-h.Position).Abs() < 2*maxBurst && time.Until(h.Date) < maxDateSkew &&
+		(h.Video.Codec == "" || cmaf.Carries(h.Video.Codec)) && (h.Audio == nil || h.Audio.Rate > 0 && (h.AudioEnd-h.Position).Abs() < maxBurst)
+}
+
+// handover returns the state after the last piece, or nil if there is none.
+func (s *segmenter) handover(now time.Duration) *Handover {
+	last := s.muxer.last
+	if last.Number < 0 {
+		return nil
+	}
+	h := &Handover{
+		Generation: s.generation, Pieces: last.Number + 1, Joined: last.Joined, Fragments: s.muxer.fragments, Discontinuity: last.Discontinuity,
+		Position: s.muxer.position(), Date: last.Date.Add(last.Duration), Present: now + s.timeline.shift, Video: s.video.main.like,
+	}
+	if s.program.Publication == "" {
+		h.Absence = now - s.lastLive
+	}
+	h.Video.Config = nil
+	if s.audio.isChosen && s.audio.queue.written > 0 {
+		h.Audio, h.AudioEnd = &s.audio.format.Track, s.audio.queue.written
+	}
+	return h
+}
+
+// resume continues another node's generation, after a discontinuity.
+func (s *segmenter) resume(h *Handover, now time.Duration) {
+	s.generation, s.hasBegun = h.Generation, true
+	s.timeline.startAt(h.Present, now)
+	s.muxer.last = Piece{Number: h.Pieces - 1, Joined: h.Joined, Discontinuity: h.Discontinuity + 1, Position: h.Position, Date: h.Date}
+	s.muxer.fragments, s.video.main.end, s.audio.end = h.Fragments, h.Position, h.Position
+	if s.program.Publication == "" {
+		s.lastLive, s.muxer.offAir = now-h.Absence, h.Position
+	}
+	if h.Video.Codec != "" {
+		s.video.main.like = h.Video
+	}
+	if h.Audio != nil {
+		if format, err := cmaf.NewAudioFormat(*h.Audio); err == nil {
+			a := &s.audio
+			a.source, a.format, a.isChosen, a.end, a.queue.written = h.Audio, format, true, h.AudioEnd, h.AudioEnd
+		}
+	}
+	for in := range s.all {
+		in.isFresh = false // the other node has stored the beginning
+	}
+}

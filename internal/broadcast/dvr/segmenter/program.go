@@ -1,0 +1,129 @@
+package segmenter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/cmaf"
+	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+// refresh adapts the inputs to the room's program and settings.
+func (s *segmenter) refresh(ctx context.Context) error {
+	epoch := s.inputs.epoch
+	switch gone, deleted := s.follower.Gone(); {
+	case deleted, isMisdated(epoch.Round(0), epoch):
+		return errEnded
+	case gone:
+		return errClosed
+	}
+	next, settings, now := playout.ReadProgram(s.follower, ""), s.cfg.Settings(), s.now()
+	s.refreshed, s.inputs.session = now, next.Session
+	s.inputs.isFresh = time.Since(next.Since) < freshAge && !next.Since.Before(s.cfg.Since) && !next.Since.Before(settings.Erased) &&
+		(!s.program.Live[next.Publication] || next.Publication == s.program.Publication)
+	s.inputs.audioSince = slices.MaxFunc([]time.Time{s.stepped, s.cfg.Since}, time.Time.Compare)
+	if s.inputs.isFresh && s.onAir == "" {
+		s.inputs.audioSince = slices.MaxFunc([]time.Time{next.Since.Add(-pollInterval), s.cfg.Since}, time.Time.Compare)
+	}
+	if epoch.Add(s.video.main.stillSince).Before(settings.Erased) {
+		s.video.main.still = playout.Still{}
+	}
+	if err := s.assignVideo(ctx, &next, settings.Transcode); err != nil {
+		return err
+	}
+	if err := s.assignAudio(ctx, &next); err != nil {
+		return err
+	}
+	wasLive := s.isLive()
+	s.program, s.onAir = next, cmp.Or(next.Publication, s.onAir)
+	switch isLive := s.isLive(); {
+	case isLive && !wasLive:
+		s.muxer.onAir = max(s.timeline.present(now), s.muxer.offAir)
+	case wasLive && !isLive && (s.hasBegun || s.reached() > 0):
+		s.begin()
+		s.muxer.offAir, s.muxer.onAir = s.alignEnds(), 0
+	case !isLive && s.generation != "" && (!s.hasBegun || now-s.lastLive >= settings.ReconnectWindow):
+		return errEnded
+	}
+	if wasLive || s.isLive() {
+		s.lastLive = now
+	}
+	return nil
+}
+
+// isLive reports whether the room has a program. A second publication can leave it without one
+// while the first is still live, which counts too.
+func (s *segmenter) isLive() bool { return s.program.Publication != "" || s.program.Live[s.onAir] }
+
+// isMisdated reports whether the clock was set, or the machine has slept, since a moment that is
+// given by both clocks. Dates follow the monotonic one, so new video would expire early or stay hidden.
+func isMisdated(wall, monotonic time.Time) bool {
+	return (time.Since(wall) - time.Since(monotonic)).Abs() > maxDateError
+}
+
+func (s *segmenter) assignVideo(ctx context.Context, p *playout.Program, transcodes bool) error {
+	v := &s.video
+	if in := v.current; len(p.Sources) > 0 && p.Sources[0].BFrames && in.reads(p.Sources[0].Track) && v.main.reorder == 0 && in.clock.newest > shortWait {
+		s.transcoding.misordered = p.Session
+	}
+	candidates, others, err := s.transcoding.layers(p, transcodes, v.main.newest.at > 0)
+	if err != nil {
+		return err
+	}
+	if in := cmp.Or(v.target, v.current); in != nil && in.err != nil {
+		return fmt.Errorf("%w: %w", ErrUnsupported, in.err)
+	}
+	hasEnded := false
+	for in := range v.all {
+		if !p.Offered[in.track] {
+			in.reader.Flush()
+			hasEnded = true
+		}
+	}
+	if hasEnded || p.Session != s.program.Session {
+		s.deliver(ctx)
+	}
+	v.assign(candidates, others)
+	if v.isOver(p, s.now()) {
+		v.current.close()
+		v.current = nil
+	}
+	switch {
+	case v.main.newest.at > 0:
+	case len(candidates) > 0:
+		v.main.like = frames.Track{Codec: candidates[0].Codec, Width: candidates[0].Width, Height: candidates[0].Height}
+	case cmaf.Carries(p.VideoCodec):
+		v.main.like.Codec = p.VideoCodec
+	case p.VideoCodec != "" || len(p.Sources) > 0:
+		v.main.like.Codec = frames.H264
+	}
+	return nil
+}
+
+func (s *segmenter) assignAudio(ctx context.Context, p *playout.Program) error {
+	a, track := &s.audio, cmp.Or(p.Original, p.Audio)
+	if !a.input.reads(track) {
+		next := s.inputs.open(track)
+		if a.input != nil {
+			a.input.reader.Flush()
+			s.deliver(ctx)
+			a.input.close()
+		}
+		a.input = next
+	}
+	switch {
+	case a.exists() || track == nil && p.AudioCodec == "":
+	case p.Original != nil:
+		a.expect(ctx, playout.AACTrack(p.OriginalFormat))
+	case strings.EqualFold(p.AudioCodec, frames.Opus) || a.converter.isAvailable(ctx):
+		a.expect(ctx, playout.OpusTrack())
+	case !p.ExpectsVideo && !s.video.main.exists():
+		return fmt.Errorf("%w: the audio is %s, which needs ffmpeg; install ffmpeg on the node, or publish Opus", ErrUnsupported, p.AudioCodec)
+	}
+	return nil
+}

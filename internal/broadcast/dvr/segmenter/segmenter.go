@@ -1,0 +1,269 @@
+package segmenter
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	// pollInterval is the time between two reads of the tracks. All rooms wake together.
+	pollInterval = 250 * time.Millisecond
+	// maxChanges limits how often a room's changes wake its segmenter in between. Each viewer causes some.
+	maxChanges = 8
+	// refreshInterval is how often the layers' activity is read, which changes without a signal.
+	refreshInterval = time.Second
+	// resumeWait is how long a new owner waits for frames before it stops the previous one.
+	resumeWait = 500 * time.Millisecond
+
+	// maxWait is how far a track may be behind another before filler takes its place. shortWait
+	// applies instead from then on, and to a track that is muted or absent.
+	maxWait   = 12 * time.Second
+	shortWait = 2 * time.Second
+	// maxStall is how long no filler is due while all tracks of a publisher pause.
+	maxStall = 30 * time.Second
+	// maxOverlap is how far a new publisher may begin before the end of the last, and keep its times.
+	maxOverlap = 200 * time.Millisecond
+	// maxAudioLead is how long a generation's audio may precede its video without black.
+	maxAudioLead = time.Second
+	// freshAge is the age up to which a publication is stored from its first frame.
+	freshAge = 3 * time.Second
+
+	// No track is waited for if the others hold more bytes than the allowance, taken within these bounds.
+	minWaiting, maxWaiting = 2 << 20, 96 << 20
+	baseMemory             = 64 << 10
+
+	// maxDateError is how far the wall clock may be set before a generation ends.
+	maxDateError = time.Minute
+)
+
+// ErrUnsupported is wrapped by an error that names a codec and says what to do.
+var ErrUnsupported = errors.New("DVR cannot store the program")
+
+var (
+	errEnded  = errors.New("the generation has ended")
+	errClosed = errors.New("the room may continue on another node")
+)
+
+// Settings are those of a room that may change during a generation.
+type Settings struct {
+	Transcode       bool
+	ReconnectWindow time.Duration // how long a generation continues without a program
+	Erased          time.Time     // no picture from before it may be repeated
+}
+
+// Config configures a generation.
+type Config struct {
+	Room       string
+	Rooms      *sfu.Rooms
+	Settings   func() Settings
+	FFmpeg     *ffmpeg.Tool // makes AAC; nil or missing leaves the audio as it is
+	Transcoder Transcoder
+
+	// Nothing that arrived before Since is stored, except the SFU's cached GOP, and nothing for
+	// whose arrival IsAllowed returns false.
+	Since     time.Time
+	IsAllowed func(arrived time.Time) bool
+	// Resume, if set, stops the room's previous owner and returns its state, or nil.
+	Resume   func(context.Context) *Handover
+	OpenSink func(generation string) Sink
+
+	Memory *memory.Ledger
+	Log    *slog.Logger
+}
+
+// segmenter is the state of Run.
+type segmenter struct {
+	cfg         Config
+	follower    *sfu.Follower
+	account     *memory.Account
+	inputs      inputs
+	timeline    timeline
+	transcoding transcoding
+	video       videoFeed
+	audio       audioTrack
+	muxer       muxer
+
+	generation string // "" until Resume has been called
+	hasBegun   bool   // the start of the first piece is known
+	program    playout.Program
+	onAir      string // the publication that was last the program
+	lastLive   time.Duration
+	refreshed  time.Duration
+	stepped    time.Time
+
+	videoWait, audioWait wait
+}
+
+// Run stores one generation of a room's program, until ctx is done or the reconnect window has
+// passed. It returns a Handover if another node could continue. The error is ErrUnsupported,
+// memory.ErrShort, or one of sfu.Rooms.Follow.
+func Run(ctx context.Context, cfg Config) (*Handover, error) {
+	account := cfg.Memory.OpenRoom(cfg.Room, memory.Queues)
+	defer account.Close()
+	if err := account.Check(); err != nil {
+		return nil, err
+	}
+	follower, err := cfg.Rooms.Follow(cfg.Room)
+	if err != nil {
+		return nil, fmt.Errorf("following the room: %w", err)
+	}
+	defer follower.Close()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	account.OnEnd(func() { cancel(memory.ErrShort) })
+
+	s := newSegmenter(cfg, follower, account)
+	err = s.run(ctx)
+	s.finish(ctx)
+	switch {
+	case errors.Is(err, errEnded):
+		return nil, nil
+	case errors.Is(err, ErrUnsupported), errors.Is(err, memory.ErrShort):
+		return nil, err
+	}
+	return s.handover(s.now()), nil
+}
+
+func newSegmenter(cfg Config, follower *sfu.Follower, account *memory.Account) *segmenter {
+	now := time.Now()
+	s := &segmenter{cfg: cfg, follower: follower, account: account, lastLive: timelineStart, stepped: now.Add(-pollInterval)}
+	s.inputs = inputs{epoch: now.Add(-timelineStart), account: account, isAllowed: cfg.IsAllowed}
+	s.timeline.startAt(timelineStart, timelineStart)
+	s.transcoding = transcoding{transcoder: cfg.Transcoder, room: cfg.Room}
+	s.video = videoFeed{inputs: &s.inputs, timeline: &s.timeline}
+	s.audio = audioTrack{timeline: &s.timeline, converter: converter{tool: cfg.FFmpeg, account: account, log: cfg.Log.With("room", cfg.Room)}}
+	s.muxer = muxer{epoch: s.inputs.epoch, timeline: &s.timeline, video: &s.video, audio: &s.audio, last: Piece{Number: -1}}
+	return s
+}
+
+func (s *segmenter) now() time.Duration { return time.Since(s.inputs.epoch) }
+
+// all yields the open inputs.
+func (s *segmenter) all(yield func(*input) bool) {
+	if s.audio.input == nil || yield(s.audio.input) {
+		s.video.all(yield)
+	}
+}
+
+// run returns why the generation ends on this node.
+func (s *segmenter) run(ctx context.Context) error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for changes := 0; ; {
+		changed := s.follower.Changed()
+		if changes == maxChanges {
+			changed = nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-changed:
+			changes, s.refreshed = changes+1, 0
+		case <-timer.C:
+			changes = 0
+			timer.Reset(time.Until(time.Now().Truncate(pollInterval).Add(pollInterval)))
+		}
+		if err := s.step(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *segmenter) step(ctx context.Context) error {
+	began := time.Now()
+	if s.now()-s.refreshed >= refreshInterval {
+		if err := s.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	s.stepped = began
+	if s.generation == "" {
+		if s.cfg.Resume != nil && s.now()-timelineStart < resumeWait {
+			return nil
+		}
+		if err := s.open(ctx); err != nil {
+			return err
+		}
+	}
+	s.deliver(ctx)
+	now := s.now()
+	s.video.requestKeyframes(now)
+	size := s.size()
+	s.write(ctx, now, int64(size) > min(max(s.account.Allowance(), minWaiting), maxWaiting))
+	s.account.SetRounded(baseMemory + s.size())
+	return nil
+}
+
+// size returns the bytes of the frames that wait.
+func (s *segmenter) size() int {
+	size := s.video.size() + s.audio.queue.bytes + s.audio.converter.bytes
+	if p := s.muxer.open; p != nil && p.video != nil {
+		size += p.video.pending + p.video.count*frameOverhead
+	}
+	return size
+}
+
+// open continues the previous owner's generation, or begins a new one.
+func (s *segmenter) open(ctx context.Context) error {
+	if s.cfg.Resume != nil {
+		if h := s.cfg.Resume(ctx); h != nil && h.isUsable() {
+			s.resume(h, s.now())
+		}
+	}
+	if s.generation == "" {
+		if s.onAir == "" {
+			return errEnded
+		}
+		var random [8]byte
+		rand.Read(random[:])
+		s.generation = hex.EncodeToString(random[:])
+	}
+	s.muxer.sink = s.cfg.OpenSink(s.generation)
+	return nil
+}
+
+// deliver reads all inputs, and passes their frames to the tracks.
+func (s *segmenter) deliver(ctx context.Context) {
+	if s.generation == "" {
+		return
+	}
+	for in := range s.all {
+		s.inputs.read(in)
+	}
+	now := s.now()
+	s.timeline.advance(now)
+	s.audio.deliver(ctx, s.video.main.reached, now)
+	s.audio.converter.exchange(&s.audio.queue)
+	s.video.deliver(s.audio.input, now)
+}
+
+// finish writes all that has arrived, and releases the tracks.
+func (s *segmenter) finish(ctx context.Context) {
+	for in := range s.all {
+		in.reader.Flush()
+	}
+	s.deliver(ctx)
+	for in := range s.all {
+		in.close()
+	}
+	s.transcoding.close()
+	s.audio.converter.finish(&s.audio.queue)
+	if s.muxer.sink == nil {
+		return
+	}
+	if s.hasBegun || s.reached() > 0 {
+		s.begin()
+		s.muxer.finish(s.alignEnds())
+	}
+	s.muxer.sink.Close()
+}
