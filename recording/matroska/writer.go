@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -25,6 +27,12 @@ func ticks(d time.Duration) uint64 { return uint64((d + tick/2) / tick) }
 // maxCluster limits the size of a cluster, for both Writer and Reader. It holds 3 s at
 // 170 Mbit/s.
 const maxCluster = 64 << 20
+
+// clusterBuffers holds empty buffers of up to maxPooled bytes. Writers share them: one for each open
+// file would be memory that no account explains.
+var clusterBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+const maxPooled = 1 << 20
 
 // Header is the metadata at the start of a spool file.
 type Header struct {
@@ -104,8 +112,13 @@ func (w *Writer) Write(c Cluster) error {
 	if c.Time < 0 || len(c.Note) > maxCluster/2 {
 		return errors.New("matroska: cluster has a negative time or an oversized note")
 	}
-	// The buffer is not kept: one for each open file would be memory that no account explains.
-	b, body := w.chain.beginCluster(make([]byte, 0, c.sizeHint()), ticks(c.Time), c.Note)
+	buffer := clusterBuffers.Get().(*[]byte)
+	defer clusterBuffers.Put(buffer)
+	b := slices.Grow(*buffer, c.sizeHint())
+	if cap(b) <= maxPooled {
+		*buffer = b
+	}
+	b, body := w.chain.beginCluster(b, ticks(c.Time), c.Note)
 	for i := range c.Frames {
 		var err error
 		if b, err = w.appendFrame(b, c.Time, &c.Frames[i]); err != nil {

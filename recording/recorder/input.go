@@ -42,6 +42,7 @@ type input struct {
 	run                 spool.Run    // not yet passed to the disk
 	firstArrival        time.Time    // of the first packet
 	lastArrival         time.Time    // of the latest packet
+	lastBatch           time.Time    // when several frames last arrived at once
 	restarted           time.Time    // time of the last discontinuity
 	discontinuous       bool         // no packet has arrived since restarted
 	midstream           bool         // the track was live before the recording started
@@ -91,17 +92,22 @@ func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, 
 
 // attach feeds the packets since a time, or from the last keyframe if it is zero.
 func (in *input) attach(since time.Time) (detach func()) {
-	track := in.track
+	track, out := in.track, sfu.Output(&in.feed)
+	// When a simulcast layer stops, another one continues from an earlier keyframe. Tracks keep
+	// those packets only beside a live output.
+	if in.run.RID == "" {
+		out = sfu.StorageOutput{Output: out}
+	}
 	if since.IsZero() {
-		return track.Feed(&in.feed, 0)
+		return track.Feed(out, 0)
 	}
 	track.DemandSince(since)
 	after := track.Before(since)
-	detach = track.Feed(&in.feed, after)
+	detach = track.Feed(out, after)
 	if again := track.Before(since); after == 0 && again != 0 { // the first packet may have come in between
 		detach()
 		in.feed.take(nil)
-		return track.Feed(&in.feed, again)
+		return track.Feed(out, again)
 	}
 	return detach
 }
@@ -205,6 +211,9 @@ func (in *input) add(u frames.Unit, now time.Time) {
 	}
 	if in.clock.stepsBack(uint32(u.Time)) {
 		in.addHole(spool.Hole{Reason: spool.Jump}, now)
+	}
+	if u.Arrived.Sub(in.clock.arrived).Abs() < time.Millisecond {
+		in.lastBatch = u.Arrived
 	}
 	u.Time = in.clock.extend(uint32(u.Time), u.Arrived)
 	in.stale = in.r.disk.isBacklogged() || in.stale && !u.Key

@@ -17,6 +17,8 @@ const (
 	// stepInterval is how often frames are assembled and written. A crash loses the
 	// frames of the current interval.
 	stepInterval = 250 * time.Millisecond
+	// maxBatchDelay is how long an encoder's frames may wait to be read, if they are only stored.
+	maxBatchDelay = 100 * time.Millisecond
 	// layerTimeout is how long audio waits for the publisher's layer names when each
 	// layer is recorded separately. The track buffers audio for longer than this.
 	layerTimeout = 2 * time.Second
@@ -156,7 +158,7 @@ func (r *Recorder) run() {
 	defer r.disk.account.Close()
 	roll := sync.OnceFunc(func() { close(r.rolling) })
 	defer roll()
-	step := time.NewTicker(stepInterval)
+	step := time.NewTimer(stepInterval)
 	defer step.Stop()
 	for r.result.Cause == "" {
 		select {
@@ -167,9 +169,11 @@ func (r *Recorder) run() {
 			r.reconcile(time.Now())
 			close(refreshed)
 		case <-step.C:
-			if r.step(time.Now()) {
+			now := time.Now()
+			if r.step(now) {
 				roll()
 			}
+			step.Reset(time.Until(r.nextStep(now)))
 		}
 	}
 	r.result.Ended = time.Now()
@@ -202,6 +206,20 @@ func (r *Recorder) step(now time.Time) (rolling bool) {
 		r.result.Cause = OffAir
 	}
 	return rolling
+}
+
+// nextStep returns when the step after that at now is due. Where frames are read in batches, the
+// next ones have been waiting since the last batch, and a crash would lose those too.
+func (r *Recorder) nextStep(now time.Time) time.Time {
+	var waited time.Duration
+	for _, p := range r.publishers {
+		for _, in := range []*input{p.audio, p.video} {
+			if in != nil && now.Sub(in.lastBatch) < stepInterval {
+				waited = max(waited, now.Sub(in.lastArrival))
+			}
+		}
+	}
+	return now.Add(stepInterval - min(waited, maxBatchDelay))
 }
 
 // reconcile starts recording the sessions that are live and closes the files of those
