@@ -53,6 +53,9 @@ func correctSteps(audio, video []*segment) {
 		if len(s.delays) == 0 {
 			continue
 		}
+		if !s.drifts() {
+			s.undoStalls()
+		}
 		if found := s.findSteps(); !s.drifts() || s.explainDrift(found) {
 			steps[s] = found
 		}

@@ -61,3 +61,35 @@ func TestStepKeepsTheOrderOfBFrames(t *testing.T) {
 		}
 	}
 }
+
+// The link stalls at second 5 for 4 s, and then delivers frames and reports faster than real time.
+func TestStallKeepsTheTimestamps(t *testing.T) {
+	const stall, length, frame = 5 * time.Second, 4 * time.Second, 20 * time.Millisecond
+	for _, c := range []struct {
+		speed   float64
+		seconds int
+	}{{1.5, 30}, {2, 16}, {2, 10}, {100, 10}} {
+		delay := func(at time.Duration) time.Duration {
+			if at < stall {
+				return 0
+			}
+			return max(0, length-time.Duration(float64(at-stall)*(1-1/c.speed)))
+		}
+		p, _, times := finish(t, spoolSpec{to: c.seconds, edit: func(second int, runs []spool.Run) {
+			for i := range runs {
+				r, at := &runs[i], time.Duration(second)*time.Second
+				for n := range r.Units {
+					since := time.Duration(n) * frame
+					r.Units[n].Arrived = time.Unix(0, int64(r.Sync.Wall+since+delay(at+since)))
+				}
+				r.Sync.Wall += delay(at)
+				r.Synced = time.Unix(0, int64(r.Sync.Wall))
+			}
+		}})
+		for _, track := range times {
+			if got, want := track[len(track)-1], time.Duration(c.seconds)*time.Second-frame; got != want || len(p.Missing) > 0 {
+				t.Errorf("%+v: got the last frame at %v and the gaps %+v, want %v and none", c, got, p.Missing, want)
+			}
+		}
+	}
+}
