@@ -51,7 +51,7 @@ func group(files []*spool.File, rejoin time.Duration) (parts [][]*spool.File) {
 	for _, b := range bundles {
 		parts = append(parts, b.files)
 	}
-	return parts
+	return keepGOPsWhole(files, parts)
 }
 
 // rejoinSlack is added to the time that a publisher may be absent. Sync points are not

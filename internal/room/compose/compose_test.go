@@ -67,6 +67,8 @@ func TestPlan(t *testing.T) {
 	}
 	voice, mix := part("v", 0, 4), part("mix", 0, 9)
 	voice.Tracks, mix.Tracks[0].Epochs = voice.Tracks[1:], []finisher.Epoch{{Session: "n1.mix-abc"}}
+	lateVideo, onlyAudio := part("a", 3, 9), part("a", 2, 3)
+	lateVideo.Tracks[0].Epochs, onlyAudio.Tracks = []finisher.Epoch{{At: 2000}}, onlyAudio.Tracks[1:]
 	var crowd []recording.Part
 	for _, name := range "abcdefgh" {
 		crowd = append(crowd, part(string(name), 0, 8))
@@ -86,6 +88,7 @@ func TestPlan(t *testing.T) {
 		"latest screen":   {parts: parts{part("screen", 0, 9, gap(spool.OffAir, 4, 6)), part("b-screen", 2, 9)}, want: "0: screen, 2: b-screen screen, 4: b-screen, 6: screen b-screen"},
 		"layers":          {parts: parts{layer("l", 90), layer("h", 720, gap(spool.Paused, 3, 7))}, want: "0: ah, 3: al, 7: ah"},
 		"mix":             {parts: parts{mix, part("a", 0, 9)}, want: "0: a"},
+		"audio changes":   {parts: parts{part("a", 0, 5), onlyAudio, lateVideo}, want: "0: a, 5: a"},
 		"only a mix":      {parts: parts{mix}, want: "0: mix"},
 		"grid is steady":  {parts: crowd[:2], levels: loudness{"b": speech("....########")}, want: "0: a b"},
 		"turns":           {recording.Speaker, crowd[:2], loudness{"a": speech("........####"), "b": speech("####")}, "0: b a, 4: a b"},

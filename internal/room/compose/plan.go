@@ -64,7 +64,7 @@ func (t *timeline) presentAt(slot int) (tiles []tile) {
 		switch i := slices.IndexFunc(tiles, func(o tile) bool { return o.source.Publication == s.Publication }); {
 		case i < 0:
 			tiles = append(tiles, next)
-		case next.replaces(tiles[i]):
+		case next.replaces(tiles[i], slot):
 			tiles[i] = next
 		}
 	}
@@ -72,8 +72,10 @@ func (t *timeline) presentAt(slot int) (tiles []tile) {
 }
 
 // replaces reports whether t is to be shown instead of a part of its publication that began earlier.
-func (t tile) replaces(old tile) bool {
+func (t tile) replaces(old tile, slot int) bool {
 	switch {
+	case old.hasVideo && t.source.isBeforeVideo(slot): // after a change of audio, the earlier part has the pictures
+		return false
 	case t.source.RID == "" || old.source.RID == "": // a new publisher
 		return true
 	case t.hasVideo != old.hasVideo:

@@ -148,6 +148,11 @@ func (s *source) at(slot int) presence {
 	return absent
 }
 
+// isBeforeVideo reports whether the part has had no picture up to a slot.
+func (s *source) isBeforeVideo(slot int) bool {
+	return s.video == nil || len(s.video.Epochs) > 0 && slot < nearestSlot(s.start+s.video.Epochs[0].At)
+}
+
 // isScreen reports whether the part is a shared screen, by the name that /meet gives one.
 func (s *source) isScreen() bool {
 	return s.video != nil && (s.Publication == "screen" || strings.HasSuffix(s.Publication, "-screen"))
