@@ -69,11 +69,18 @@ func (f *Format) Size() int {
 	return size
 }
 
-// Reader returns the frames of at most one audio and one video track, in decoding order.
+// Reader returns the frames of at most one audio and one video track, in decoding order. An adapter
+// asserts at compile time which of the optional interfaces below it has.
 type Reader interface {
+	// Meter may be called before the first Read. The Reader then reports each change in the bytes of
+	// its incomplete frames, from any goroutine. report waits while the node has no memory.
+	Meter(report func(change int))
 	// Read returns io.EOF when the peer ends the stream, and os.ErrDeadlineExceeded after
 	// SilenceTimeout.
 	Read() (Frame, error)
+	// Release drops the incomplete frames. It is called after the last Read, by the same goroutine. A
+	// closed Reader no longer counts as memory, but is reachable until its session has ended.
+	Release()
 	// Close ends the connection and a pending Read. It may be called again, from any goroutine.
 	Close() error
 }
@@ -117,20 +124,6 @@ type Explainer interface {
 type KeyframeRequester interface {
 	// RequestKeyframe does not block.
 	RequestKeyframe()
-}
-
-// Metered is implemented by a Reader whose peer can make it hold large incomplete frames.
-type Metered interface {
-	// Meter is called before the first Read. The Reader then reports each change in the bytes
-	// that it holds, from any goroutine. report waits while the node has no memory.
-	Meter(report func(change int))
-}
-
-// Releaser is implemented by a Metered reader that can drop its incomplete frames. A closed
-// Reader no longer counts as memory, but is reachable until its session has ended.
-type Releaser interface {
-	// Release is called after the last Read, by the same goroutine.
-	Release()
 }
 
 // Writer sends frames to a peer. Times are not negative, the DTS of a track never decreases,

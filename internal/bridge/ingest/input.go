@@ -20,9 +20,7 @@ var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
 // returns the error that ended the stream.
 func copyFrames(ctx context.Context, r *meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) error {
-	if holder, ok := r.Reader.(bridge.Releaser); ok {
-		defer holder.Release()
-	}
+	defer r.Release()
 	announcer, _ := r.Reader.(bridge.Announcer)
 	var times timeline
 	var sets parameterSets

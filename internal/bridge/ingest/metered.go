@@ -33,9 +33,7 @@ type meteredReader struct {
 // meter returns a reader that charges a part of the account.
 func meter(r bridge.Reader, owner *memory.Account) *meteredReader {
 	m := &meteredReader{Reader: r, account: owner.Part(memory.Frames), closed: make(chan struct{})}
-	if metered, ok := r.(bridge.Metered); ok {
-		metered.Meter(m.hold)
-	}
+	r.Meter(m.hold)
 	return m
 }
 

@@ -25,6 +25,7 @@ func (r *fileReader) Read() (bridge.Frame, error) {
 }
 
 func (r *fileReader) Meter(report func(int)) { r.report = report }
+func (r *fileReader) Release()               {}
 func (r *fileReader) Close() error           { return nil }
 
 func TestFilesArePaced(t *testing.T) {

@@ -131,7 +131,7 @@ func TestIncompleteFramesAreMetered(t *testing.T) {
 		s.publish(t, nil, h264)
 		r := pull(t, s.url+"/whep")
 		held, most := 0, 0
-		r.(bridge.Metered).Meter(func(change int) { held += change; most = max(most, held) })
+		r.Meter(func(change int) { held += change; most = max(most, held) })
 		if size := len(read(t, r, 50)[frames.H264][0].Data); most < size/2 || most > 3*size {
 			t.Errorf("got at most %d bytes, want about one frame of %d", most, size)
 		}

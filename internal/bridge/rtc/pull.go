@@ -28,7 +28,7 @@ const (
 )
 
 // Pull plays a stream of a WHEP server, with the secret as the bearer token. ctx bounds only
-// the setup. The Reader is also a bridge.KeyframeRequester, bridge.Metered and bridge.Releaser.
+// the setup. The Reader is also a bridge.KeyframeRequester.
 func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Reader, error) {
 	media, mediaErr := newMediaEngine(pulledCodecs())
 	reports, reportErr := report.NewReceiverInterceptor(report.WithReceiverLoggerFactory(silentLogs()))
@@ -68,6 +68,8 @@ type reader struct {
 	report       func(change int) // may be nil
 	reported     int              // bytes
 }
+
+var _ bridge.KeyframeRequester = (*reader)(nil)
 
 // arrival is a packet with its codec, or a sender report.
 type arrival struct {
@@ -192,10 +194,10 @@ func (r *reader) handle(a arrival) {
 	}
 }
 
-// Meter implements bridge.Metered.
+// Meter implements bridge.Reader.
 func (r *reader) Meter(report func(change int)) { r.report = report }
 
-// Release implements bridge.Releaser.
+// Release implements bridge.Reader.
 func (r *reader) Release() { r.audio.assembler, r.video.assembler = nil, nil }
 
 // RequestKeyframe implements bridge.KeyframeRequester.

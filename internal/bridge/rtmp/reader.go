@@ -25,6 +25,13 @@ type reader struct {
 	offset    uint32 // from their times to the stream's
 }
 
+var (
+	_ bridge.Announcer = (*reader)(nil)
+	_ bridge.Batcher   = (*reader)(nil)
+	_ bridge.Explainer = (*reader)(nil)
+	_ bridge.Recycler  = (*reader)(nil)
+)
+
 // Read treats a peer that sends messages but no frames as silent.
 func (r *reader) Read() (bridge.Frame, error) {
 	r.lastBody = nil
@@ -87,7 +94,7 @@ func (r *reader) Explain(text string) {
 	r.conn.sendLast(statusMessage(r.stream, "error", codeRejected, text))
 }
 
-// Meter implements bridge.Metered.
+// Meter implements bridge.Reader.
 func (r *reader) Meter(report func(change int)) {
 	r.conn.chunks.report = report
 	report(connectionSize)
@@ -96,7 +103,7 @@ func (r *reader) Meter(report func(change int)) {
 	}
 }
 
-// Release implements bridge.Releaser.
+// Release implements bridge.Reader.
 func (r *reader) Release() {
 	for _, s := range r.conn.chunks.streams {
 		r.conn.chunks.release(s)

@@ -145,7 +145,7 @@ func TestIncompleteFrameLeavesNoGarbage(t *testing.T) {
 	in := wire(controlMessage(typeChunkSize, 1<<30), message{kind: typeVideo, body: make([]byte, bridge.MaxFrameSize)})
 	_, r := publishing(in[:len(in)-1])
 	held, reported := 0, 0
-	r.(bridge.Metered).Meter(func(change int) { held += change; reported = max(reported, held) })
+	r.Meter(func(change int) { held += change; reported = max(reported, held) })
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := readAll(r)
@@ -153,7 +153,7 @@ func TestIncompleteFrameLeavesNoGarbage(t *testing.T) {
 	if allocated := int(after.TotalAlloc - before.TotalAlloc); !errors.Is(err, io.EOF) || reported != connectionSize+bridge.MaxFrameSize || allocated > reported*11/10 {
 		t.Errorf("got %v with %d bytes allocated and %d reported, want the end and %d", err, allocated, reported, connectionSize+bridge.MaxFrameSize)
 	}
-	r.(bridge.Releaser).Release()
+	r.Release()
 	if held != connectionSize {
 		t.Errorf("got %d bytes held after Release, want only the %d of the connection", held, connectionSize)
 	}

@@ -46,6 +46,12 @@ type reader struct {
 	lacksKeyframe  atomic.Bool
 }
 
+var (
+	_ bridge.Announcer = (*reader)(nil)
+	_ bridge.Batcher   = (*reader)(nil)
+	_ bridge.Diagnoser = (*reader)(nil)
+)
+
 func newReader(c *client, tracks []*track) *reader {
 	return &reader{client: c, tracks: tracks, clocks: newSynchronizer(tracks), batch: rawio.Batcher(c.conn), awaitsVideo: tracks[0].video}
 }
@@ -98,10 +104,10 @@ func (r *reader) Batch() time.Time {
 	return until
 }
 
-// Meter implements bridge.Metered.
+// Meter implements bridge.Reader.
 func (r *reader) Meter(report func(change int)) { r.report = report }
 
-// Release implements bridge.Releaser.
+// Release implements bridge.Reader.
 func (r *reader) Release() { r.tracks, r.clocks, r.ready = nil, nil, nil }
 
 // readPacket processes one packet and reports whether it carried media.

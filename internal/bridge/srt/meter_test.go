@@ -12,7 +12,7 @@ func TestQueuesAreMetered(t *testing.T) {
 	simulate(t, 1, Config{}, func(s *simulation) {
 		var held atomic.Int64
 		serve(s, s.listener, func(e bridge.Encoder) {
-			must(e.Accept()).(bridge.Metered).Meter(func(change int) { held.Add(int64(change)) })
+			must(e.Accept()).Meter(func(change int) { held.Add(int64(change)) })
 			<-s.Context().Done()
 		})
 		w := must(s.dial(plain))

@@ -19,6 +19,8 @@ type reader struct {
 	err      error // returned after the remaining frames
 }
 
+var _ bridge.Announcer = (*reader)(nil)
+
 func (r *reader) Read() (bridge.Frame, error) {
 	if r.silence == nil {
 		r.silence = time.NewTimer(bridge.SilenceTimeout)
@@ -50,7 +52,7 @@ func (r *reader) Read() (bridge.Frame, error) {
 // Announced implements bridge.Announcer, by the program map.
 func (r *reader) Announced() bridge.Tracks { return r.demuxer.Announced() }
 
-// Meter implements bridge.Metered.
+// Meter implements bridge.Reader.
 func (r *reader) Meter(report func(change int)) { r.from.report.Store(&report) }
 
 func (r *reader) Close() error {
@@ -58,5 +60,5 @@ func (r *reader) Close() error {
 	return nil
 }
 
-// Release implements bridge.Releaser.
+// Release implements bridge.Reader.
 func (r *reader) Release() { r.demuxer = ts.Demuxer{} }

@@ -37,7 +37,7 @@ type receiver struct {
 	out    chan packet.Packet // closed at the end of the connection
 	closed chan struct{}
 	once   sync.Once
-	report atomic.Pointer[func(change int)] // see bridge.Metered
+	report atomic.Pointer[func(change int)] // see bridge.Reader.Meter
 
 	// Only run uses the rest.
 	keys       crypto.Crypto // nil without encryption
