@@ -11,10 +11,11 @@ import (
 )
 
 // An input keeps the publisher's frame intervals until its times are this far from the SFU's
-// estimate. Between keyframes it tolerates more, because a correction could reorder B-frames.
+// estimate. Between keyframes it follows by a share of each interval, because a step could reorder B-frames.
 const (
 	maxDrift      = 10 * time.Millisecond
 	maxDriftInGOP = 200 * time.Millisecond
+	slewShare     = 10
 )
 
 // frame is a frame of an input, on the timeline.
@@ -57,7 +58,7 @@ func (s *inputs) open(ctx context.Context, t *sfu.Track, session string) *input 
 
 // read delivers a track's frames until they end.
 func (s *inputs) read(ctx context.Context, in *input, source playout.Frames) {
-	var at time.Duration
+	var at, highest time.Duration
 	var previous int64
 	first := true
 	for estimate, f := range source {
@@ -65,6 +66,12 @@ func (s *inputs) read(ctx context.Context, in *input, source playout.Frames) {
 		at, previous = at+step, f.Time
 		if drift := (at - estimate).Abs(); first || drift > maxDriftInGOP || f.Key && drift > maxDrift {
 			at, first = estimate, false
+		} else if drift > maxDrift && at > highest {
+			limit := (at - highest) / slewShare
+			at += min(max(estimate-at, -limit), limit)
+		}
+		if f.Key || at > highest {
+			highest = at
 		}
 		select {
 		case s.frames <- frame{from: in, track: f.Track, at: at, arrived: f.Arrived.Sub(s.Epoch), key: f.Key, gap: f.Gap, reordered: step < 0 && !f.Key, data: f.Data}:

@@ -24,6 +24,7 @@ type muxedOutput struct {
 
 	format    aac.Format
 	audioIdle bool
+	stall     stallDetector
 	send      func(bridge.Frame)
 	aac       *aacTrack
 }
@@ -71,12 +72,16 @@ func (o *muxedOutput) sendVideo(f bridge.Frame) {
 }
 
 func (o *muxedOutput) sendAudio(f frame, now time.Duration) error {
+	o.stall.takeAudio(f.at, now)
 	o.aac.push(f, now)
 	return nil
 }
 
 func (o *muxedOutput) fillPauses(audioIdle, videoMuted bool, now time.Duration) {
 	o.audioIdle = audioIdle
+	if !audioIdle && o.stall.isStalled(o.video.newest, now) {
+		return
+	}
 	o.aac.pacer.Tick(now, audioIdle)
 	if f, ok := o.video.black(videoMuted, now); ok {
 		o.sendVideo(f)

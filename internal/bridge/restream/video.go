@@ -37,17 +37,21 @@ type videoTrack struct {
 	filler  *playout.Black
 	blacks  int // black pictures since the last other one
 
+	isSilent bool // the program has no audio, which a start at an older keyframe would lack
+
 	gop, lastGOP time.Duration // since the last keyframe, and between the last two, without pauses
 
 	aimed      time.Duration // when target was set
 	settled    time.Duration // when current was last the target
 	shown      time.Duration // when the last frame of an input was taken
+	newest     time.Duration // the time of that frame
 	blackened  time.Duration // when the last black frame was made
 	requestDue time.Duration
 }
 
 // aim sets the target, and drops the current input unless it can bridge the wait for a keyframe.
 func (v *videoTrack) aim(target *input, p *playout.Program, now time.Duration) {
+	v.isSilent = !p.HasAudio()
 	if v.current == v.target {
 		v.settled = now
 	}
@@ -77,7 +81,7 @@ func (v *videoTrack) take(f frame, now time.Duration) (bridge.Frame, bool) {
 	f.from.count++
 	f.from.reorders = f.from.reorders || f.reordered
 	late := playout.LateSwitch
-	if v.muxed && v.current == nil && v.format != nil {
+	if v.muxed && v.current == nil && (v.format != nil || v.isSilent) {
 		late = playout.LateRecovery
 	}
 	if f.key && f.from == v.target && (f.from == v.current || now-f.arrived <= late) {
@@ -93,7 +97,7 @@ func (v *videoTrack) take(f frame, now time.Duration) (bridge.Frame, bool) {
 	if f.key {
 		v.size, v.gop, v.lastGOP = size{f.track.Width, f.track.Height}, 0, v.gop
 	}
-	v.shown, v.blacks = now, 0
+	v.shown, v.newest, v.blacks = now, f.at, 0
 	return out, true
 }
 
