@@ -16,6 +16,8 @@ const (
 	MaxFrameSize = 8 << 20
 	// SilenceTimeout is how long a peer may send nothing, or accept nothing.
 	SilenceTimeout = 10 * time.Second
+	// MaxBatch is the longest that a Batcher lets a frame wait.
+	MaxBatch = 100 * time.Millisecond
 )
 
 // Format describes a track. It is not modified once a Frame refers to it.

@@ -60,7 +60,7 @@ func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 		m.badAudio.Store(true)
 		return nil
 	}
-	m.advance(f.DTS)
+	m.advance(f)
 	if len(f.Data) == 0 {
 		return nil
 	}

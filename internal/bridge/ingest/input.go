@@ -19,7 +19,7 @@ var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP
 
 // copyFrames passes the frames of r to write, with continuous times and complete keyframes, and
 // returns the error that ended the stream.
-func copyFrames(ctx context.Context, r *meteredReader, protocol string, write func(bridge.Frame), log *slog.Logger) error {
+func copyFrames(ctx context.Context, r *meteredReader, protocol string, repair clockRepair, write func(bridge.Frame), log *slog.Logger) error {
 	defer r.Release()
 	announcer, _ := r.Reader.(bridge.Announcer)
 	var times timeline
@@ -48,11 +48,14 @@ func copyFrames(ctx context.Context, r *meteredReader, protocol string, write fu
 		setsSize = sets.size()
 		now := time.Now()
 		times.place(&f, now)
+		isNew := repair.place(&f, now)
 		// An encoder whose clock is up to 0.2 % fast must not fall ever further behind.
 		if wait := (f.DTS-origin)/1000*998 - lead - now.Sub(began); paced && wait > 0 {
 			_ = retry.Sleep(ctx, wait) // the caller closes r when ctx is done
 		}
-		write(f)
+		if isNew {
+			write(f)
+		}
 		r.hold(-size)
 	}
 }

@@ -31,11 +31,12 @@ type media struct {
 	original     *track // see sfu.Offer
 	added        int
 	reported     time.Time
-	zero         time.Time // when the stream's clock showed 0, by the least delayed frame since the report
+	clock        streamClock
 	lastVideo    time.Duration
 	endRepair    func() // nil without B-frames
 
 	keepsOriginal bool // see hello.Original
+	early         earlyAudio
 	input         audioInput
 	badAudio      atomic.Bool
 	needsFFmpeg   atomic.Bool // the audio is lost only because ffmpeg is missing
@@ -52,7 +53,7 @@ func (m *media) writeVideo(f bridge.Frame) error {
 	if err := m.prepare(&m.video, f.Format.Codec); err != nil || m.video == nil {
 		return err
 	}
-	m.advance(f.DTS)
+	m.advance(f)
 	if err := m.video.write(f.PTS, f.Data); err != nil && !errors.Is(err, frameio.ErrFull) {
 		return fmt.Errorf("%w: %w", bridge.ErrMalformed, err)
 	}
@@ -88,17 +89,15 @@ func (m *media) replace(t **track, codec string, capability webrtc.RTPCodecCapab
 
 // advance takes the time of a frame, and keeps all tracks on one clock. By arrival times alone,
 // viewers would take the converter's delay for an offset.
-func (m *media) advance(at time.Duration) {
+func (m *media) advance(f bridge.Frame) {
 	if m.claim == nil {
 		return
 	}
 	now := time.Now()
-	if zero := now.Add(-at); m.zero.IsZero() || zero.Before(m.zero) {
-		m.zero = zero
-	}
+	m.clock.observe(f.Format.Video, f.DTS, now)
 	if now.Sub(m.reported) >= time.Second {
-		m.report(now.Sub(m.zero), now)
-		m.reported, m.zero = now, time.Time{}
+		m.report(m.clock.report(now), now)
+		m.reported = now
 	}
 }
 
@@ -128,6 +127,7 @@ func (m *media) losesAudio() bool {
 }
 
 func (m *media) close() {
+	m.early.account.Close()
 	m.stopConverter()
 	if m.endRepair != nil {
 		m.endRepair()

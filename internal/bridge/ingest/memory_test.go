@@ -45,7 +45,7 @@ func TestPacedFrameCounts(t *testing.T) {
 		reader.report(100)
 		go func() {
 			defer close(done)
-			_ = copyFrames(t.Context(), r, bridge.RTMP, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
+			_ = copyFrames(t.Context(), r, bridge.RTMP, newClockRepair(bridge.RTMP), func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
 		}()
 		wantUsed(t, l, 101)
 		<-done
@@ -157,7 +157,7 @@ func (r *holdingReader) Release() { r.released = true }
 
 func TestEndedReaderIsReleased(t *testing.T) {
 	r := new(holdingReader)
-	_ = copyFrames(t.Context(), meter(r, nil), bridge.SRT, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
+	_ = copyFrames(t.Context(), meter(r, nil), bridge.SRT, newClockRepair(bridge.SRT), func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
 	if !r.released {
 		t.Error("the reader still holds its frames")
 	}

@@ -179,15 +179,20 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 			p.onAir()
 		}
 	}
-	switch {
-	case p.media.claim == nil && !p.cue.handover:
-		return nil // only a handover starts the converter early, so that its viewers hear no gap
-	case !f.Format.Video:
-		return p.media.writeAudio(ctx, f)
-	case len(f.Data) == 0:
+	// Only a handover starts the converter early, so that its viewers hear no gap.
+	if p.media.claim == nil && !p.cue.handover {
+		p.media.keepEarlyAudio(f)
 		return nil
 	}
-	return p.media.writeVideo(f)
+	if f.Format.Video && len(f.Data) > 0 {
+		if err := p.media.writeVideo(f); err != nil {
+			return err
+		}
+	}
+	if err := p.media.writeEarlyAudio(ctx); err != nil || f.Format.Video {
+		return err
+	}
+	return p.media.writeAudio(ctx, f)
 }
 
 // finish closes the session after its last frame. If the peer has ended the stream, the converter

@@ -32,7 +32,7 @@ func TestFilesArePaced(t *testing.T) {
 	for protocol, want := range map[string]time.Duration{bridge.RTMP: 18 * time.Second, bridge.RTSP: 5 * time.Second, bridge.SRT: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			_ = copyFrames(t.Context(), meter(new(fileReader), nil), protocol, func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
+			_ = copyFrames(t.Context(), meter(new(fileReader), nil), protocol, newClockRepair(protocol), func(bridge.Frame) {}, slog.New(slog.DiscardHandler))
 			if got := time.Since(began).Round(time.Second); got != want {
 				t.Errorf("%s: got the file in %v, want %v", protocol, got, want)
 			}

@@ -53,7 +53,7 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	copying.Go(func() {
 		log := s.cfg.Log.With("room", labels.Room, "publication", labels.Publication)
 		write := batchUnwatched(r, p.media.isUnwatched, func(f bridge.Frame) { p.write(ctx, f) })
-		readErr = copyFrames(ctx, metered, labels.Protocol, write, log)
+		readErr = copyFrames(ctx, metered, labels.Protocol, clockRepair{}, write, log)
 		p.finish(causeOf(readErr))
 	})
 	watchSource(ctx, p, update)

@@ -109,8 +109,9 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 				defer s.close()
 				write = s.write
 			}
-			write = batchUnwatched(conn, st.isUnwatched, write)
-			ended <- causeOf(copyFrames(ctx, r, st.request.Protocol, write, log))
+			repair := newClockRepair(st.request.Protocol)
+			write = batchUnwatched(conn, func() bool { return repair.allowsBatches() && st.isUnwatched() }, write)
+			ended <- causeOf(copyFrames(ctx, r, st.request.Protocol, repair, write, log))
 		})
 		cause = st.follow(ctx)
 		if len(ended) > 0 {

@@ -73,7 +73,7 @@ func (r *reader) Announced() bridge.Tracks {
 }
 
 // batchInterval is how much later the sound of an unwatched stream's first viewer can start.
-const batchInterval = 100 * time.Millisecond
+const batchInterval = bridge.MaxBatch
 
 // Batch implements bridge.Batcher.
 func (r *reader) Batch() time.Time {

@@ -4,16 +4,11 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/clocksync"
 )
 
-const (
-	// maxStep is the largest step of a track's times, beyond real time, that is not a jump.
-	maxStep = time.Second
-	// slewShare is the part of video's progress by which it is moved back. More could reorder B-frames.
-	slewShare = 5
-	// probedFrames is how many frames of audio must agree on another clock rate than the SDP's.
-	probedFrames = 8
-)
+// probedFrames is how many frames of audio must agree on another clock rate than the SDP's.
+const probedFrames = 8
 
 // usualRates are the clock rates, in Hz, with which devices stamp audio.
 var usualRates = []int64{1000, 8000, 16000, 32000, 44100, 48000, 90000}
@@ -24,105 +19,69 @@ type senderReport struct {
 	rtp uint32
 }
 
-// clock maps the RTP timestamps of a track to the time of the stream. A track begins at its
-// arrival time, which a synchronizer then corrects.
+// clock turns the RTP timestamps of a track into the stamps of a clocksync.Clock.
 type clock struct {
+	*clocksync.Clock
 	rate   int64
-	slews  bool // corrections are gradual, because no frame may be dropped
 	report senderReport
+	probe  rateProbe
 
 	started   bool
-	timestamp uint32        // of the last packet
-	arrived   time.Duration // likewise
-	ticks     int64         // from offset to the last packet
-	offset    time.Duration
-	stretch   float64       // the share by which ticks are longer than rate says
-	highest   time.Duration // of the uncorrected times
+	timestamp uint32 // of the last packet
+	ticks     int64  // from the first packet to the last
 
-	correction, goal time.Duration
-	overlaps         bool          // a correction has moved the track back
-	last             time.Duration // time of the last frame that was used
-
-	burst burst
-	probe rateProbe
-	drift drift
+	mayReorder bool
+	order      decodingOrder
 }
 
-func (c *clock) start(timestamp uint32, at time.Duration) {
-	c.started, c.timestamp, c.offset, c.arrived = true, timestamp, at, at
-}
-
-// advance takes the next packet. Jumps of the timestamps are left to the caller, unless closesJumps is set.
-func (c *clock) advance(timestamp uint32, arrived time.Duration, closesJumps bool) {
-	step, elapsed := c.uncorrected(timestamp)-c.uncorrected(c.timestamp), arrived-c.arrived
-	if closesJumps && (step < -maxStep || step > elapsed+maxStep) {
-		c.offset += elapsed - step
+// advance takes the next packet, and returns its stamps.
+func (c *clock) advance(timestamp uint32) (pts, dts time.Duration) {
+	if !c.started {
+		c.started, c.timestamp = true, timestamp
+		c.setReport(c.report)
 	}
 	c.ticks += int64(int32(timestamp - c.timestamp))
-	c.timestamp, c.arrived = timestamp, arrived
-	at := c.uncorrected(timestamp)
-	c.drift.observe(sample{arrived: arrived, lag: arrived - at})
-
-	progress, change := max(0, at-c.highest), c.goal-c.correction
-	if progress > 0 || at < c.highest-maxStep {
-		c.highest = at
+	c.timestamp = timestamp
+	pts = c.stamp(timestamp)
+	if c.mayReorder {
+		return pts, c.order.next(pts)
 	}
-	if c.slews {
-		change = min(max(change, -progress/slewShare), progress)
-	} else if change < 0 {
-		c.overlaps = true
+	return pts, pts
+}
+
+// stamp converts a timestamp near that of the last packet.
+func (c *clock) stamp(timestamp uint32) time.Duration {
+	return rtptime.Duration(c.ticks+int64(int32(timestamp-c.timestamp)), c.rate)
+}
+
+// setReport must be called again when the stamp of the report changes.
+func (c *clock) setReport(r senderReport) {
+	c.report = r
+	c.Report(r.ntp, c.stamp(r.rtp))
+}
+
+// decodingOrder estimates decoding times, which RTP lacks. A picture that B-frames refer to is sent
+// early, which says nothing about its clock.
+type decodingOrder struct {
+	pts, dts time.Duration // of the last packet
+	highest  time.Duration
+	until    time.Duration // B-frames are expected up to this time
+}
+
+func (o *decodingOrder) next(pts time.Duration) (dts time.Duration) {
+	const maxReorder = time.Second
+	switch {
+	case pts == o.pts:
+	case (pts - o.highest).Abs() > maxReorder:
+		*o = decodingOrder{pts, pts, pts, pts}
+	case pts < o.highest:
+		o.pts, o.dts, o.until = pts, pts, pts+2*maxReorder
+	case pts < o.until:
+		o.pts, o.dts, o.highest = pts, o.highest, pts
+	default:
+		o.pts, o.dts, o.highest = pts, pts, pts
 	}
-	c.correction += change
-}
-
-// uncorrected returns the time of a timestamp near that of the last packet, without the correction.
-func (c *clock) uncorrected(timestamp uint32) time.Duration {
-	nominal := rtptime.Duration(c.ticks+int64(int32(timestamp-c.timestamp)), c.rate)
-	return c.offset + nominal + time.Duration(float64(nominal)*c.stretch)
-}
-
-// at returns the time of a timestamp near that of the last packet.
-func (c *clock) at(timestamp uint32) time.Duration { return c.uncorrected(timestamp) + c.correction }
-
-// scale multiplies the length of future ticks.
-func (c *clock) scale(factor float64) {
-	c.offset, c.ticks = c.uncorrected(c.timestamp), 0
-	c.stretch = (1+c.stretch)*factor - 1
-}
-
-// skew returns how far the goal of c must move to agree with other, or false if that is unknown.
-func (c *clock) skew(other *clock) (time.Duration, bool) {
-	between := rtptime.Duration(int64(c.report.ntp-other.report.ntp), rtptime.NTPRate)
-	skew := other.uncorrected(other.report.rtp) + other.goal + between - c.uncorrected(c.report.rtp) - c.goal
-	return skew, c.started && other.started && c.report.ntp != 0 && other.report.ntp != 0
-}
-
-// repeats reports whether the next frame must be dropped, because a correction has moved it to a
-// time that earlier frames cover.
-func (c *clock) repeats(at time.Duration) bool {
-	c.overlaps = c.overlaps && at <= c.last && c.last-at <= maxStartSkew
-	if !c.overlaps {
-		c.last = at
-	}
-	return c.overlaps
-}
-
-// burst is a run of frames of audio that have nearly the same timestamp.
-type burst struct {
-	timestamp uint32        // of its first frame
-	duration  time.Duration // of its frames so far
-}
-
-// observeBurst takes a frame of audio, whose duration is 0 if it is unknown. The last frame of a burst
-// is the least delayed, which its timestamp does not show.
-func (c *clock) observeBurst(timestamp uint32, duration time.Duration) {
-	b := &c.burst
-	if start := c.uncorrected(b.timestamp); (c.uncorrected(timestamp)-start).Abs() < duration/4 && b.duration < maxSkew {
-		c.drift.observe(sample{arrived: c.arrived, lag: c.arrived - start - b.duration})
-		b.duration += duration
-	} else {
-		*b = burst{timestamp, duration}
-	}
+	return o.dts
 }
 
 // rateProbe compares the timestamps of a track's first frames of audio with their durations.
@@ -149,10 +108,12 @@ func (c *clock) probeRate(timestamp uint32, duration time.Duration) {
 	case p.frames == 0:
 		p.announced = c.rate
 	case p.frames == 1 && found != c.rate:
-		c.rate, c.drift = found, drift{}
+		c.rate = found
+		c.Forget()
 	case found != c.rate: // it was a loss, or jitter
 		c.rate, p.frames = p.announced, probedFrames
 	}
+	c.setReport(c.report)
 	p.frames++
 	p.timestamp, p.duration = timestamp, duration
 }

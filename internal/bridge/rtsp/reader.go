@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/rawio"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/clocksync"
 )
 
 const (
@@ -22,8 +23,10 @@ const (
 	// videoTimeout is how long audio is dropped while the first keyframe is awaited. Clients of
 	// HLS and RTSP would take the stream for audio alone. They wait 8 s for a source.
 	videoTimeout = 7 * time.Second
-	// batchInterval is short enough for the synchronizer; see needsExactArrivals.
-	batchInterval = 2 * minDrift
+	// batchInterval is how late the packets of an unwatched stream are read.
+	batchInterval = 50 * time.Millisecond
+	// maxLead is a little below the lead from which the node paces a source.
+	maxLead = 14 * time.Second
 	// packetOverhead makes empty packets count towards the size of a frame.
 	packetOverhead = 32
 )
@@ -35,7 +38,7 @@ var ErrNoMedia = errors.New("no media has arrived")
 type reader struct {
 	*client
 	tracks []*track // video first
-	clocks *synchronizer
+	clocks *clocksync.Synchronizer
 	batch  func(time.Duration)
 	ready  []bridge.Frame // those that the last packet completed
 
@@ -53,7 +56,14 @@ var (
 )
 
 func newReader(c *client, tracks []*track) *reader {
-	return &reader{client: c, tracks: tracks, clocks: newSynchronizer(tracks), batch: rawio.Batcher(c.conn), awaitsVideo: tracks[0].video}
+	clocks := clocksync.New(clocksync.Config{MaxLead: maxLead, MaxBatch: batchInterval})
+	for _, t := range tracks {
+		t.clock.Clock = clocks.Audio
+		if t.video {
+			t.clock.Clock = clocks.Video
+		}
+	}
+	return &reader{client: c, tracks: tracks, clocks: clocks, batch: rawio.Batcher(c.conn), awaitsVideo: tracks[0].video}
 }
 
 func (r *reader) Read() (f bridge.Frame, err error) {
@@ -74,7 +84,7 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 			_ = r.conn.SetDeadline(now.Add(bridge.SilenceTimeout)) // if it fails, so does the read
 		}
 		if progress, err = r.readPacket(); err != nil {
-			if r.clocks.start.IsZero() {
+			if r.clocks.Start().IsZero() {
 				err = fmt.Errorf("%w: %w", ErrNoMedia, err)
 			}
 			return f, err
@@ -98,7 +108,7 @@ func (r *reader) LacksKeyframe() bool { return r.lacksKeyframe.Load() }
 // Batch implements bridge.Batcher.
 func (r *reader) Batch() time.Time {
 	until := bridge.Align(time.Now().Add(batchInterval), batchInterval)
-	if r.udp == nil && !r.clocks.needsExactArrivals() {
+	if r.udp == nil && !r.clocks.NeedsExactArrivals() {
 		r.batch(time.Until(until))
 	}
 	return until
@@ -166,7 +176,8 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 		t.size = 0
 	}
 	t.size += p.MarshalSize() + packetOverhead
-	r.clocks.advance(&t.clock, p.Timestamp, now)
+	pts, dts := t.clock.advance(p.Timestamp)
+	r.clocks.Advance(t.clock.Clock, pts, dts, now)
 	if s, ok := t.depacketizer.(*transportStream); ok {
 		r.demux(t, s, p)
 		return
@@ -176,11 +187,11 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 		decoded = true
 		t.hasFrames = true
 		t.clock.probeRate(timestamp, f.Duration())
-		t.clock.observeBurst(timestamp, f.Duration())
-		f.PTS = t.clock.at(timestamp)
+		t.clock.ObserveBurst(t.clock.stamp(timestamp), f.Duration())
+		f.PTS = t.clock.At(t.clock.stamp(timestamp))
 		f.DTS = f.PTS
-		r.awaitsVideo = r.awaitsVideo && !t.video && now.Sub(r.clocks.start) < videoTimeout
-		if !t.clock.repeats(f.PTS) && !r.awaitsVideo {
+		r.awaitsVideo = r.awaitsVideo && !t.video && now.Sub(r.clocks.Start()) < videoTimeout
+		if !t.clock.Repeats(f.PTS) && !r.awaitsVideo {
 			r.ready = append(r.ready, f)
 		}
 	})
@@ -205,10 +216,10 @@ func (r *reader) handleRTCP(t *track, b []byte) {
 		size := min(len(b), 4+4*int(h.Length))
 		var report rtcp.SenderReport
 		if report.Unmarshal(b[:size]) == nil {
-			t.clock.report = senderReport{report.NTPTime, report.RTPTime}
+			t.clock.setReport(senderReport{report.NTPTime, report.RTPTime})
 		}
 		t.ended = t.ended || h.Type == rtcp.TypeGoodbye
 		b = b[size:]
 	}
-	r.clocks.followReports()
+	r.clocks.FollowReports()
 }

@@ -45,7 +45,10 @@ func newTrack(u *base.URL, section *sdpSection, payloadType uint8) *track {
 // use starts the track afresh with an encoding.
 func (t *track) use(e encoding, d depacketizer) {
 	t.encoding, t.depacketizer, t.hasFrames = e, d, false
-	t.clock = clock{rate: int64(e.rate), slews: e.video}
+	t.clock = clock{Clock: t.clock.Clock, rate: int64(e.rate), mayReorder: e.video}
+	if t.clock.Clock != nil { // the reader sets it
+		t.clock.Reset()
+	}
 }
 
 // receive passes on the packets of the track's media that p completes, in order. Their numbers

@@ -112,7 +112,7 @@ func (c *comparison) checkSync() {
 func (c *comparison) compareTimes(f, other *frame, fault string) {
 	a, hasA := c.found[f]
 	b, hasB := c.found[other]
-	if !hasA || !hasB || a.file != b.file || f.connection != other.connection || !c.isTimed(f) || !c.isTimed(other) {
+	if !hasA || !hasB || a.file != b.file || !c.shareClock(f, other) {
 		return
 	}
 	offset := a.at - b.at - (f.pts - other.pts)

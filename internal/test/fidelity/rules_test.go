@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
@@ -12,6 +14,10 @@ const (
 	maxOffset, maxRepairedOffset = 45 * time.Millisecond, 100 * time.Millisecond
 	// muteMargin covers the frames that are on their way when a mute begins or ends.
 	muteMargin = 300 * time.Millisecond
+	// joinTime covers the longest interval of pictures, and the time in which a live output notices a track.
+	joinTime = 300 * time.Millisecond
+	// audioWait is how long a destination waits for audio before it connects.
+	audioWait = time.Second
 	// moveTime is how long a room takes to reach its next owner.
 	moveTime = 2 * time.Second
 )
@@ -52,17 +58,36 @@ func (r rules) isInterrupted(f *frame, from, to time.Duration) bool {
 
 func (r rules) mayLack(f *frame) bool {
 	switch {
-	case r.needsFFmpeg(f):
+	case r.needsFFmpeg(f), r.precedesStart(f):
 		return true
 	case r.incident == mute && f.kind == r.track:
 		return r.isInterrupted(f, r.at-muteMargin, r.at+r.lasts+muteMargin)
-	case r.incident == wrongClock: // until the repair, frames of audio overlap
-		return f.kind == audio && r.track == audio && f.pts < r.settled
-	case r.incident == move && r.output == destination: // it connects again, and begins with a keyframe
+	case r.incident == wrongClock: // until the repair, audio overlaps itself, or the silence that a destination has sent
+		return f.kind == audio && f.pts < r.settled && (r.track == audio || r.output == destination && r.change[audio] == beginsLate)
+	case r.incident == move && (r.output == destination || r.protocol == bridge.RTSP): // the new owner connects, and waits for a keyframe
 		_, resumed := r.keyframesAround(r.at + moveTime)
-		return f.isBetween(r.at-muteMargin, resumed+frameInterval)
+		if r.output == destination && r.hasChanged(audio, endsEarly, r.at) { // the last pictures were waiting for audio
+			return f.isBetween(r.at-playout.AudioGrace-muteMargin, resumed+joinTime)
+		}
+		return f.isBetween(r.at-muteMargin, resumed+joinTime)
 	}
 	return false
+}
+
+// precedesStart reports whether a frame was sent before the output could begin. Live outputs join a
+// track that is running, and the audio of a camera begins when its first picture is complete.
+func (r rules) precedesStart(f *frame) bool {
+	connected := r.connections[f.connection][0].pts
+	switch {
+	case f.kind == video && r.output == destination && (r.codec[audio] == "" || r.beginning(audio) > 0):
+		keyframe, _ := r.keyframesAround(audioWait + joinTime)
+		return f.pts < keyframe
+	case f.kind == video:
+		return false
+	case r.output == destination, r.output == liveHLS:
+		return f.pts < max(connected, r.beginning(audio))+joinTime
+	}
+	return r.protocol == bridge.RTSP && f.pts < connected+joinTime
 }
 
 // needsFFmpeg reports whether the output must convert a frame. No child process runs in virtual time,
@@ -83,5 +108,10 @@ func (r rules) mayRepeat(f *frame, inAnotherFile bool) bool {
 	return f.kind == video && (inAnotherFile || r.incident == move && f.isBetween(keyframe, r.at+moveTime))
 }
 
-// isTimed reports whether a frame must be in its place.
-func (r rules) isTimed(f *frame) bool { return f.pts >= r.settled }
+// shareClock reports whether two frames came by one connection, and after any repair.
+func (r rules) shareClock(a, b *frame) bool {
+	if r.incident == move && r.protocol == bridge.RTSP && a.kind == b.kind && a.n != b.n+1 {
+		return false
+	}
+	return a.connection == b.connection && min(a.pts, b.pts) >= r.settled
+}

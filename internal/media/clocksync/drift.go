@@ -1,4 +1,4 @@
-package rtsp
+package clocksync
 
 import (
 	"slices"
@@ -17,14 +17,18 @@ const (
 // 2.5 % in 4 s, and the last one of 0.04 % in 256 s.
 var spans = [...]int{1, 4, 16, 64}
 
-// sample says how much later than its time a packet has arrived.
-type sample struct{ arrived, lag time.Duration }
+// sample says how much later than its time a packet has arrived, and how far its stamp was ahead of
+// the other track's.
+type sample struct{ arrived, lag, ahead time.Duration }
 
 // drift compares a track's clock with real time, by the least delayed packets.
 type drift struct {
 	gauges [len(spans)]gauge
 	lag    time.Duration // the least of the last second that had packets
 	active bool          // the last second had packets
+
+	firstLag time.Duration // the first value of lag
+	hasLag   bool
 
 	steered bool          // the clock has been found wrong
 	wanted  time.Duration // the lag to which it is steered
@@ -52,6 +56,9 @@ func (d *drift) endSecond(n int) {
 	d.active = d.gauges[0].hasBest
 	if d.active {
 		d.lag = d.gauges[0].best.lag
+		if !d.hasLag {
+			d.firstLag, d.hasLag = d.lag, true
+		}
 	}
 	for i, span := range spans {
 		if g := &d.gauges[i]; g.hasBest && n%span == 0 {
@@ -60,12 +67,28 @@ func (d *drift) endSecond(n int) {
 	}
 }
 
+// isCatchingUp reports whether the samples of g mostly make up for an earlier delay.
+func (d *drift) isCatchingUp(g *gauge) bool {
+	backlog := g.samples[0].lag - d.firstLag
+	return g.change() < 0 && backlog > -g.change()/2 && backlog < maxStartSkew
+}
+
 // change returns how much the lag has grown over the samples.
 func (g *gauge) change() time.Duration {
 	if len(g.samples) == 0 {
 		return 0
 	}
 	return g.samples[len(g.samples)-1].lag - g.samples[0].lag
+}
+
+// coincides reports whether two gauges have four samples from about the same period.
+func (g *gauge) coincides(other *gauge) bool {
+	a, b := g.samples, other.samples
+	if len(a) < 4 || len(b) < 4 {
+		return false
+	}
+	limit := min(a[3].arrived-a[0].arrived, b[3].arrived-b[0].arrived) / 2
+	return (a[0].arrived-b[0].arrived).Abs() < limit && (a[3].arrived-b[3].arrived).Abs() < limit
 }
 
 // speed returns the ratio of the clock's time to real time, if it has steadily differed from 1.

@@ -1,0 +1,44 @@
+package ingest
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+// maxEarlyFrames covers videoWait.
+const maxEarlyFrames = 32
+
+// earlyAudio is the audio that has arrived before the stream went on air. MPEG-TS, for one, completes
+// its first picture only with the second.
+type earlyAudio struct {
+	frames  []bridge.Frame
+	account *memory.Account
+}
+
+func (m *media) keepEarlyAudio(f bridge.Frame) {
+	e := &m.early
+	if len(e.frames) == maxEarlyFrames || len(f.Data) > maxAudioFrame {
+		return
+	}
+	if e.frames == nil {
+		e.account = memory.AccountOf(m.labels.Value).Part(memory.Frames)
+	}
+	e.frames = append(e.frames, f)
+	e.account.Add(int64(len(f.Data) + f.Format.Size()))
+	m.clock.observe(false, f.DTS, time.Now())
+}
+
+func (m *media) writeEarlyAudio(ctx context.Context) error {
+	e := m.early
+	m.early = earlyAudio{}
+	defer e.account.Close()
+	for _, f := range e.frames {
+		if err := m.writeAudio(ctx, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
