@@ -212,7 +212,20 @@ func (l *link) feed(o *output, after uint64) {
 		slices.SortStableFunc(l.outputs, func(a, b *output) int { return rank(a) - rank(b) })
 	}
 	l.mu.Unlock()
+	if after == 0 && !o.video {
+		after = beforeNewAudio(o.track)
+	}
 	o.stop = o.track.Feed(o, after)
+}
+
+// beforeNewAudio returns the sequence number before a track's first packet if that has only just
+// arrived, and otherwise 0. Audio has no cache, so the other node could not store its start.
+func beforeNewAudio(track *sfu.Track) uint64 {
+	const maxAge = 250 * time.Millisecond // covers the announcement and the request for the track
+	if before := track.Before(time.Now().Add(-maxAge)); before+1 == track.First() {
+		return before
+	}
+	return 0
 }
 
 // rank sorts audio before video.

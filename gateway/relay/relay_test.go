@@ -3,6 +3,8 @@ package relay
 import (
 	"maps"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -31,5 +33,21 @@ func TestPacketsArriveUnchanged(t *testing.T) {
 		if to.duplicates > 0 {
 			t.Errorf("%q: %d packets came twice", track, to.duplicates)
 		}
+	}
+}
+
+func TestOnlyNewAudioIsRelayedFromItsStart(t *testing.T) {
+	for age, want := range map[time.Duration]bool{100 * time.Millisecond: true, time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newPipeCluster(t, "a", "b")
+			p := publish(t, c.at("a"), "main", "s1")
+			p.step(true)
+			time.Sleep(age)
+			ready(t, c.pull("b", "a"))
+			p.flush(c.at("b"))
+			if got := trackOf(t, c.at("b"), "main", "audio", "").First() == trackOf(t, c.at("a"), "main", "audio", "").First(); got != want {
+				t.Errorf("after %v: got the first packet: %t, want %t", age, got, want)
+			}
+		})
 	}
 }
