@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -24,19 +25,31 @@ type file struct {
 // reads from m.Sources as needed. Tracks without samples are omitted. MP4 cannot hold
 // VP8. Write allocates less memory than m.Samples occupies. For video that begins late,
 // see [frames.Movie.WithEarlyPictures].
-func Write(w io.Writer, m *frames.Movie) error {
+func Write(w io.Writer, m *frames.Movie) error { return WriteRange(w, m, 0, math.MaxInt64) }
+
+// WriteRange writes at most length bytes of the output of Write, from an offset. It reads only
+// the samples in that range.
+func WriteRange(w io.Writer, m *frames.Movie, offset, length int64) error {
+	if offset < 0 || length < 0 {
+		return fmt.Errorf("mp4: invalid range of %d bytes from %d", length, offset)
+	}
 	f, err := plan(m.WithEarlyPictures())
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(w, blockSize)
-	f.boxes.rewind(out)
+	part := &rangeWriter{out, offset, length}
+	head := bufio.NewWriter(part)
+	f.boxes.rewind(head)
 	f.head(&f.boxes)
+	_ = head.Flush() // out keeps the error
 	r := newReader(m.Sources)
 	for _, c := range f.chunks {
 		for i := c.first; i < c.first+c.count; i++ {
-			s := c.track.sample(i)
-			if err := r.copy(out, s); err != nil {
+			s := *c.track.sample(i)
+			from, to := part.advance(int64(s.Size))
+			s.Offset, s.Size = s.Offset+from, uint32(to-from)
+			if err := r.copy(out, &s); err != nil {
 				return fmt.Errorf("mp4: track %d: sample at %v: %w", s.Track, s.Time, err)
 			}
 		}
@@ -45,6 +58,28 @@ func Write(w io.Writer, m *frames.Movie) error {
 		return fmt.Errorf("mp4: write: %w", err)
 	}
 	return nil
+}
+
+// rangeWriter passes on a range of what is written to it.
+type rangeWriter struct {
+	w          io.Writer
+	skip, left int64 // the bytes that remain before the range, and in it
+}
+
+// advance returns which of the next size bytes are in the range.
+func (r *rangeWriter) advance(size int64) (from, to int64) {
+	from = min(r.skip, size)
+	to = from + min(r.left, size-from)
+	r.skip, r.left = r.skip-from, r.left-(to-from)
+	return from, to
+}
+
+func (r *rangeWriter) Write(b []byte) (int, error) {
+	from, to := r.advance(int64(len(b)))
+	if _, err := r.w.Write(b[from:to]); err != nil {
+		return 0, err
+	}
+	return len(b), nil
 }
 
 // Size returns the number of bytes that Write writes for a movie, or its error. It reads no source.

@@ -74,3 +74,33 @@ func TestRewriteIsIdentical(t *testing.T) {
 		t.Errorf("a file of %d bytes was rewritten as a different one of %d", len(file), len(again))
 	}
 }
+
+func TestWriteRange(t *testing.T) {
+	f := newMovieBuilder(video, audio)
+	f.steady(0, 0, 30, 30)
+	f.steady(1, 0, 50, 50)
+	file := write(t, &f.Movie)
+	check := func(offset, length int) {
+		t.Helper()
+		var got bytes.Buffer
+		err := mp4.WriteRange(&got, &f.Movie, int64(offset), int64(length))
+		if want := file[min(offset, len(file)):min(offset+length, len(file))]; err != nil || !bytes.Equal(got.Bytes(), want) {
+			t.Fatalf("%d bytes from %d: got %d bytes and %v, want those of the file", length, offset, got.Len(), err)
+		}
+	}
+	for offset := 0; offset < len(file)+200; offset += 97 {
+		check(offset, f.random.IntN(2000))
+	}
+
+	// Only the last sample stays readable.
+	last := len(f.Samples) - 1
+	f.Sources = append(f.Sources, bytes.NewReader(nil))
+	for i := range last {
+		f.Samples[i].Source = 1
+	}
+	check(0, 100)
+	check(len(file)-int(f.Samples[last].Size), len(file))
+	if mp4.WriteRange(io.Discard, &f.Movie, -1, 1) == nil {
+		t.Error("got no error for a negative offset")
+	}
+}
