@@ -99,7 +99,7 @@ dist: ## archives, packages, an OCI image and checksums in dist/ (PLATFORMS, VER
 test: deps testsum ## static checks and deterministic tests; the last line has the totals
 	@$(TESTSUM) $(call stages,vet lint test-race $(PLAIN_STAGE) test-smoke)
 
-test-long: deps deps-chart deps-dist deps-firefox deps-shells testsum ## end-to-end suites, packages and chart; RECORD=file keeps each test's times
+test-long: deps deps-chart deps-dist deps-firefox deps-players deps-shells testsum ## end-to-end suites, packages and chart; RECORD=file keeps each test's times
 	@$(TESTSUM) $(call stages,chart $(LONG_STAGES))
 
 test-release: deps deps-shells testsum ## soaks, fuzzing, other systems, and the tests of make test at their full sizes
@@ -110,7 +110,7 @@ test-race test-plain test-smoke $(LONG_STAGES) $(RELEASE_STAGES) suite chart ben
 
 test-long test-release $(LONG_STAGES) $(RELEASE_STAGES) suite bench-cost: export SLUICE_LONG := 1
 chart: deps-chart
-long-e2e suite: deps-dist deps-firefox
+long-e2e suite: deps-dist deps-firefox deps-players
 long-control bench-cost: deps-firefox
 long-race release-race: deps-shells
 

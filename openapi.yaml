@@ -416,6 +416,7 @@ paths:
     parameters:
       - { $ref: "#/components/parameters/room" }
       - &hlsKey { name: key, in: query, schema: { type: string }, description: "Stands in for a token: from `GET /v1/rooms/{room}/hls`, or from a URL in a playlist." }
+      - &hlsPlayer { name: player, in: query, schema: { type: string }, description: "`vlc` selects the playlists for VLC, as its `User-Agent` does. Other values are ignored." }
     get:
       tags: [hls]
       summary: Play a room as HLS
@@ -434,6 +435,7 @@ paths:
       - { name: generation, in: path, required: true, schema: { type: string }, description: From a playlist. }
       - { name: file, in: path, required: true, schema: { type: string }, description: From a playlist. }
       - *hlsKey
+      - *hlsPlayer
       - { name: _HLS_msn, in: query, schema: { type: integer, minimum: 0 }, description: Waits until the playlist has this segment. }
       - { name: _HLS_part, in: query, schema: { type: integer, minimum: 0, maximum: 255 }, description: Waits for this part of that segment. }
     get:
@@ -594,13 +596,13 @@ paths:
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /dvr/{room}/index.m3u8:
-    parameters: [{ $ref: "#/components/parameters/room" }, *hlsKey, *dvrFrom, *dvrTo]
+    parameters: [{ $ref: "#/components/parameters/room" }, *hlsKey, *hlsPlayer, *dvrFrom, *dvrTo]
     get:
       tags: [hls]
       summary: Play a room's past
       description: |
         The multivariant playlist of up to 12 hours of the first span that overlaps the range. Without a range, that of the last 12 hours of
-        the latest span. It grows while the span is open. Requires the same access as `GET /v1/rooms/{room}/dvr`.
+        the latest span. It grows while the span is open, unless `to` has passed. Requires the same access as `GET /v1/rooms/{room}/dvr`.
       responses: *hlsIndex
     head: { tags: [hls], summary: Same as GET, responses: *hlsIndex }
     options: *options
@@ -612,12 +614,15 @@ paths:
       description: |
         The best rendition of the first span that overlaps the range, from the keyframe before `from`. It needs both times, at most 10 minutes
         apart, or 6 hours with `record`. Requires the same access as `GET /v1/rooms/{room}/dvr`.
+        With fixed times, a clip that no longer grows has an `ETag` and serves one byte range for each request.
       responses: &dvrClip
         "200":
           description: The file, with its index first.
           headers:
             Sluice-Range: { schema: { type: string }, description: "The actual start and end, such as `2030-01-31T18:00:00.000Z/2030-01-31T18:01:00.000Z`." }
           content: { video/mp4: {} }
+        "206": { description: The requested range., content: { video/mp4: {} } }
+        "304": { description: The clip matches `If-None-Match`. }
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [hls], summary: Same as GET, responses: *dvrClip }
     options: *options
@@ -627,6 +632,7 @@ paths:
       - { name: key, in: path, required: true, schema: { type: string }, description: "From a playlist: a key, or `-` for none." }
       - { name: generation, in: path, required: true, schema: { type: string }, description: From a playlist. }
       - { name: file, in: path, required: true, schema: { type: string }, description: From a playlist. }
+      - *hlsPlayer
       - *dvrFrom
       - *dvrTo
     get:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/dvrseries"
@@ -44,7 +45,8 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	defer cancel()
 	tenant := dvrseries.TenantOf(h.Live.Node.Registry, p.room.Name)
 	place := &clipPlace{holder: p.meter.owner.Holder, room: p.room.Name, tenant: tenant, isLong: length > shortClip, cancel: cancel}
-	if err := h.clips.take(place); err != nil {
+	place.isRange = asksForOneRange(r) && hasFixedTimes(r)
+	if err := h.clips.await(ctx, place); err != nil {
 		return err
 	}
 	defer h.clips.release(place)
@@ -63,6 +65,17 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	} else if err != nil {
 		return unlessGone(r, err)
 	}
+	defer httpx.AbortWrites(ctx, w)()
+	if err := sendClip(&clipWriter{ResponseWriter: countingWriter{out, h.Live, r.Subnet()}, place: place}, p, clip); err != nil {
+		w.Header().Del("Content-Disposition") // the problem is sent if nothing has been
+		w.Header().Del("ETag")
+		return unlessGone(r, err)
+	}
+	return nil
+}
+
+// sendClip sends a clip, or the requested bytes of one whose URL keeps its content.
+func sendClip(w *clipWriter, p pastRequest, clip *dvr.Clip) (err error) {
 	header, name := w.Header(), p.room.Name+"-"+clip.From.Format("20060102T150405Z")+".mp4"
 	header.Set("Content-Type", mediaType)
 	header.Set("Content-Length", strconv.FormatInt(clip.Size, 10))
@@ -73,14 +86,22 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	if p.isAnonymous() {
 		header.Set("Cache-Control", cachePast)
 	}
-	if r.Method == http.MethodHead {
+	offset, length := int64(0), clip.Size
+	if hasFixedTimes(p.Request) && !clip.Grows {
+		header.Set("Accept-Ranges", "bytes")
+		header.Set("ETag", clip.ETag())
+		offset, length, err = selectBytes(w, p.Request, clip.Size)
+		if err != nil {
+			return err
+		}
+	}
+	if p.Method == http.MethodHead || length == 0 {
+		w.sendHeader()
 		return nil
 	}
-	defer httpx.AbortWrites(ctx, w)()
-	err = clip.Write(countingWriter{out, h.Live, r.Subnet()})
-	if err != nil {
-		header.Del("Content-Disposition") // the problem is sent if nothing has been
-		return unlessGone(r, err)
+	if err := clip.WriteRange(w, offset, length); err != nil {
+		header.Del("Content-Range")
+		return err
 	}
 	return nil
 }

@@ -4,12 +4,21 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
-const maxClips, maxClipsPerAddress = 8, 2
+const (
+	maxClips, maxClipsPerAddress = 8, 2
+
+	// A request for a byte range looks for a place every rangePoll, for up to rangeWait. A response is
+	// idle if one write has taken rangeIdle.
+	rangePoll, rangeIdle, rangeWait = 100 * time.Millisecond, 500 * time.Millisecond, 10 * time.Second
+)
 
 // clipPlace is a clip that is being written.
 type clipPlace struct {
@@ -18,6 +27,14 @@ type clipPlace struct {
 	tenant string // of the room; "" if it has none
 	isLong bool
 	cancel context.CancelFunc
+
+	isRange      bool                      // the client has asked for a byte range, so it can resume
+	blockedSince atomic.Pointer[time.Time] // nil between writes
+}
+
+func (p *clipPlace) isIdle() bool {
+	since := p.blockedSince.Load()
+	return since != nil && time.Since(*since) >= rangeIdle
 }
 
 // clipShares counts clips by their clients, and by the rooms and tenants that they come from.
@@ -38,6 +55,36 @@ func (p *clipPlace) source() fairshare.Holder {
 type clipLimiter struct {
 	mu     sync.Mutex // guards places
 	places []*clipPlace
+}
+
+// await is take, but lets a byte range wait for the client's other ranges, or replace one that is
+// idle. A player opens a new one for each seek, and stops reading when its buffer is full.
+func (l *clipLimiter) await(ctx context.Context, p *clipPlace) error {
+	for start := time.Now(); ; {
+		ranges := l.rangesBefore(p) // first, because one may end at any time
+		err := l.take(p)
+		if err == nil || len(ranges) == 0 || time.Since(start) >= rangeWait {
+			return err
+		}
+		if i := slices.IndexFunc(ranges, (*clipPlace).isIdle); i >= 0 {
+			ranges[i].cancel()
+			l.release(ranges[i])
+		} else if retry.Sleep(ctx, rangePoll) != nil {
+			return errGone
+		}
+	}
+}
+
+// rangesBefore returns the other byte ranges of a client that asks for one, the oldest first.
+func (l *clipLimiter) rangesBefore(p *clipPlace) (ranges []*clipPlace) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, other := range l.places {
+		if p.isRange && other.isRange && other.holder == p.holder {
+			ranges = append(ranges, other)
+		}
+	}
+	return ranges
 }
 
 // take adds a place. If all are taken, it cancels the newest clip of a client and room that have more.

@@ -120,8 +120,10 @@ func (p pastRequest) cacheControl(audience dvr.Audience, shared string) string {
 func (p pastRequest) isAnonymous() bool { return p.isShared && p.sight == dvr.Sight{Public: true} }
 
 // parseRange reads the query parameters from and to.
-func parseRange(r *api.Request) (span dvr.Range, err error) {
-	query, now := r.URL.Query(), time.Now()
+func parseRange(r *api.Request) (dvr.Range, error) { return parseRangeAt(r, time.Now()) }
+
+func parseRangeAt(r *api.Request, now time.Time) (span dvr.Range, err error) {
+	query := r.URL.Query()
 	for _, field := range []struct {
 		name      string
 		value     *time.Time
@@ -181,17 +183,34 @@ func (h *Past) spans(w http.ResponseWriter, r *api.Request) error {
 		})
 }
 
+// admitPlaylist is admit for a playlist, and also returns its range. It first waits for the last piece
+// of a range that has just ended, because players begin near the end of a playlist that still grows.
+func (h *Past) admitPlaylist(w http.ResponseWriter, r *api.Request) (p pastRequest, view dvr.View, span dvr.Range, err error) {
+	p, view, err = h.admit(w, r)
+	if err != nil {
+		return p, view, span, err
+	}
+	span, err = parseRange(r)
+	if err == nil && (span.To.IsZero() || span.To.After(time.Now())) {
+		return p, view, span, nil
+	}
+	defer p.meter.close()
+	if err != nil {
+		return p, view, span, err
+	}
+	httpx.Stream(w) // it extends the deadlines
+	view.AwaitPiece(r.Context(), span.To)
+	p, view, err = h.admit(w, r) // the room may have changed during the wait
+	return p, view, span, err
+}
+
 // index serves the multivariant playlist, whose URLs have the caller's key.
 func (h *Past) index(w http.ResponseWriter, r *api.Request) error {
-	p, view, err := h.admit(w, r)
+	p, view, span, err := h.admitPlaylist(w, r)
 	if err != nil {
 		return err
 	}
 	defer p.meter.close()
-	span, err := parseRange(r)
-	if err != nil {
-		return err
-	}
 	response, err := view.Index(r.Context(), span)
 	if err != nil {
 		return unlessGone(r, err)
@@ -215,40 +234,58 @@ func (h *Past) index(w http.ResponseWriter, r *api.Request) error {
 			body = bytes.ReplaceAll(body, []byte(before+dvr.NoKey+"/"), []byte(before+key+"/"))
 		}
 	}
+	if isVLC(r) {
+		return h.Live.sendToVLC(w, r, body, cachePrivatePast)
+	}
 	return h.Live.send(w, r, body, playlistType, cachePrivatePast)
+}
+
+func (h *Past) mediaPlaylist(w http.ResponseWriter, r *api.Request, generation, name string) error {
+	p, view, span, err := h.admitPlaylist(w, r)
+	if err != nil {
+		return err
+	}
+	defer p.meter.close()
+	response, audience, err := view.Playlist(r.Context(), generation, name, span)
+	if err != nil {
+		return unlessGone(r, err)
+	}
+	return h.sendPlaylist(w, r, response, p.cacheControl(audience, cachePast))
 }
 
 // file serves a media playlist, an initialization section or a piece.
 func (h *Past) file(w http.ResponseWriter, r *api.Request) error {
+	generation, name := r.Param("generation"), r.Param("file")
+	if hls.IsPlaylist(name) {
+		return h.mediaPlaylist(w, r, generation, name)
+	}
 	p, view, err := h.admit(w, r)
 	if err != nil {
 		return err
 	}
 	defer p.meter.close()
-	generation, name := r.Param("generation"), r.Param("file")
-	if hls.IsPlaylist(name) {
-		span, err := parseRange(r)
-		if err != nil {
-			return err
-		}
-		response, audience, err := view.Playlist(r.Context(), generation, name, span)
-		if err != nil {
-			return unlessGone(r, err)
-		}
-		return h.sendPlaylist(w, r, response, p.cacheControl(audience, cachePast))
-	}
+	initName, name := splitInit(name)
 	file, err := view.Open(r.Context(), generation, name)
 	if err != nil {
 		return unlessGone(r, err)
 	}
-	w.Header().Set("Content-Type", mediaType)
-	w.Header().Set("Cache-Control", p.cacheControl(file.Audience, cachePastMedia))
-	return api.ServeContent(countingWriter{httpx.Stream(w), h.Live, r.Subnet()}, r, time.Time{}, file)
+	content := file.SectionReader
+	if initName != "" {
+		init, err := view.Open(r.Context(), generation, initName)
+		if err != nil {
+			return unlessGone(r, err)
+		}
+		content = concat(init, file)
+	}
+	return h.Live.sendMedia(httpx.Stream(w), r, content, p.cacheControl(file.Audience, cachePastMedia))
 }
 
 // sendPlaylist charges the body to the request, because a slow client can hold it for longer than
 // the cache does.
 func (h *Past) sendPlaylist(w http.ResponseWriter, r *api.Request, response *hls.Response, cacheControl string) error {
+	if isVLC(r) {
+		return h.Live.sendToVLC(httpx.Stream(w), r, response.Body, cacheControl)
+	}
 	body, compress := response.Body, acceptsGzip(r.Header) && r.Header.Get("Range") == ""
 	if compress {
 		body = response.Gzip()

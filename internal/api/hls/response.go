@@ -2,6 +2,7 @@ package hls
 
 import (
 	"bytes"
+	"io"
 	"net/http"
 	"net/netip"
 	"strconv"
@@ -61,6 +62,13 @@ func (h *Handlers) send(w http.ResponseWriter, r *api.Request, body []byte, cont
 		_, _ = out.Write(body) // fails only if the client has disconnected
 	}
 	return nil
+}
+
+// sendMedia is send for media that is read while it is written.
+func (h *Handlers) sendMedia(w http.ResponseWriter, r *api.Request, content io.ReadSeeker, cacheControl string) error {
+	w.Header().Set("Content-Type", mediaType)
+	w.Header().Set("Cache-Control", cacheControl)
+	return api.ServeContent(countingWriter{w, h, r.Subnet()}, r, time.Time{}, content)
 }
 
 // countingWriter counts the bytes that a client's connection has taken.

@@ -145,6 +145,9 @@ func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.
 		// Native players never load the multivariant playlist again. The location is
 		// relative, so that it stays at the CDN.
 		header.Set("Location", "../"+response.Generation+"/"+r.Param("file")+query)
+		if asksForVLC(r) {
+			header.Set("Location", vlcPlaylistURL(header.Get("Location")))
+		}
 		header.Set("Cache-Control", httpx.NoStore)
 		w.WriteHeader(http.StatusFound)
 		return nil
@@ -163,6 +166,9 @@ func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.
 		cacheControl = httpx.NoStore
 	} else if request.IsBlocking() {
 		cacheControl = cacheReload
+	}
+	if isVLC(r) {
+		return h.sendToVLC(w, r, response.Body, cacheControl)
 	}
 	header.Set("Vary", "Accept-Encoding")
 	if acceptsGzip(r.Header) && r.Header.Get("Range") == "" {
@@ -191,26 +197,40 @@ func (h *Handlers) media(w http.ResponseWriter, r *api.Request, generation, file
 	if !room.HLS {
 		return hls.ErrNotFound
 	}
-	request, err := hls.ParseRequest(room, h.Playlists.IsPublic(room), generation, file, "")
+	public, cacheControl := h.Playlists.IsPublic(room), cachePrivateMedia
+	if public {
+		cacheControl = cacheMedia
+	}
+	initName, file := splitInit(file)
+	response, err := h.getMedia(w, r, room, public, generation, file)
 	if err != nil {
 		return err
 	}
-	response, err := h.get(w, r, request)
-	if err == nil {
-		defer h.Service.Sending(w, room.Name, response)()
+	defer h.Service.Sending(w, room.Name, response)()
+	if initName == "" {
+		return h.send(w, r, response.Body, mediaType, cacheControl)
 	}
-	switch public := request.IsPublic(); {
-	case err == nil && public:
-		return h.send(w, r, response.Body, mediaType, cacheMedia)
-	case err == nil:
-		return h.send(w, r, response.Body, mediaType, cachePrivateMedia)
-	case public:
+	init, err := h.getMedia(w, r, room, public, generation, initName)
+	if err != nil {
 		return err
+	}
+	defer h.Service.Sending(w, room.Name, init)()
+	return h.sendMedia(w, r, concat(bytes.NewReader(init.Body), bytes.NewReader(response.Body)), cacheControl)
+}
+
+func (h *Handlers) getMedia(w http.ResponseWriter, r *api.Request, room cluster.Room, public bool, generation, file string) (*hls.Response, error) {
+	request, err := hls.ParseRequest(room, public, generation, file, "")
+	if err != nil {
+		return nil, err
+	}
+	response, err := h.get(w, r, request)
+	if err == nil || public {
+		return response, err
 	}
 	if t, _ := api.ProblemOf(err); t.Name == "hls-stalled" { // only for the name of a real part
-		return err
+		return nil, err
 	}
-	return hls.ErrNotFound
+	return nil, hls.ErrNotFound
 }
 
 // urlView is a URL that plays without a token.

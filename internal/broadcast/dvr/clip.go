@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"time"
@@ -32,16 +31,6 @@ const (
 	videoTrack = iota
 	audioTrack
 )
-
-// Clip is a part of a span as an MP4 file, whose media is read while it is written.
-type Clip struct {
-	From, To time.Time
-	Size     int64 // bytes
-	movie    *frames.Movie
-}
-
-// Write writes the file.
-func (c *Clip) Write(w io.Writer) error { return mp4.Write(w, c.movie) }
 
 // Clip returns the best video and the audio of a range that has both times. It begins at the
 // keyframe before From, and stops at a change of codec. Its reads use ctx.
@@ -91,7 +80,12 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 			charged = held
 		}
 	}
-	return b.finish()
+	clip, err := b.finish()
+	if err != nil {
+		return nil, err
+	}
+	clip.generation, clip.Grows = s.generation, s.open && to > max(v.now, s.to)
+	return clip, nil
 }
 
 // AwaitPiece waits for the piece that contains a recent time, if the room is making it. Only a
@@ -256,6 +250,7 @@ func (b *clipBuilder) finish() (*Clip, error) {
 		m.Samples[i].Time -= origin
 	}
 	m.Created = b.date.add(origin - b.start).time()
+	m.Tracks[videoTrack].Rotation = dominantRotation(m, b.video)
 	size, err := mp4.Size(m)
 	if err != nil {
 		return nil, fmt.Errorf("dvr: lay out a clip: %w", err)

@@ -11,6 +11,10 @@ import (
 // maxDateDrift is how far the dates that players derive from durations may be from the stored ones.
 const maxDateDrift = 20 * time.Millisecond
 
+// dependentComment marks a segment that does not begin with a keyframe, for which HLS has no tag. The
+// browser client then loads the segments before it.
+const dependentComment = "#SLUICE-DEPENDENT\n"
+
 // segment is the pieces that a playlist lists as one file.
 type segment []entry
 
@@ -105,6 +109,9 @@ func renderMedia(entries []entry, rendition string, from millis, isComplete bool
 		if isDiscontinuous || e.chunk != previous.chunk || e.Date.time().Sub(date).Abs() > maxDateDrift {
 			date = e.Date.time()
 			b = append(date.AppendFormat(append(b, "#EXT-X-PROGRAM-DATE-TIME:"...), dateLayout), '\n')
+		}
+		if !e.startsWithKey && !like.isAudio() {
+			b = append(b, dependentComment...)
 		}
 		b = strconv.AppendFloat(append(b, "#EXTINF:"...), duration.Seconds(), 'f', 5, 64)
 		b = append(file.appendTo(append(b, ",\n"...)), '\n')

@@ -43,6 +43,11 @@ func (v View) Index(ctx context.Context, r Range) (*hls.Response, error) {
 			query = "?from=" + w.from.time().Format(dateLayout)
 		}
 		if !r.To.IsZero() {
+			// While the publisher is absent, a range up to now would get its end only later, and
+			// players would take it for live.
+			if w.open && w.to <= v.now {
+				w.to = min(w.to, w.span.to)
+			}
 			query += "&to=" + w.to.time().Format(dateLayout)
 		}
 		x := multivariant.Playlist{Captions: v.room.Captions}

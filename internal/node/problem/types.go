@@ -136,7 +136,7 @@ var types = []Type{
 	{"recording-running", http.StatusConflict, "A recording is already running.", "GET /v1/rooms/{room}/recordings lists it. Stop it before you start another.", 0},
 	{"recording-unfinished", http.StatusConflict, "The recording is not finished.", "Stop it with POST /v1/recordings/{id}/stop, and wait for the state ready or the event recording.ready.", 3},
 	{"range-invalid", http.StatusRequestedRangeNotSatisfiable, "The range is outside the file.", "Content-Range has the file's length. A download that resumes at the end is already complete.", 0},
-	{"file-differs", http.StatusPreconditionFailed, "The file does not match the precondition.", "Its ETag is the sha256 of its part. Repeat the request without If-Match and If-Unmodified-Since.", 0},
+	{"file-differs", http.StatusPreconditionFailed, "The file does not match the precondition.", "The ETag of a recording's file is the sha256 of its part. Repeat the request without If-Match and If-Unmodified-Since.", 0},
 	{"recording-damaged", http.StatusInternalServerError, "A file of the recording is damaged.", "It is missing or has the wrong size. Restore it from a backup, or delete the recording.", 0},
 	{"disk-full", http.StatusInsufficientStorage, "There is not enough disk space for another recording.", "Delete old recordings, or ask the operator to enlarge the disk or lower --record-min-free.", 60},
 	{"disk-failed", http.StatusServiceUnavailable, "The recording cannot be written to disk.", "The node's log has the reason. --record-dir must be a writable directory.", 60},

@@ -35,7 +35,7 @@ func startDownload(t *testing.T, n fixture.Node, host int, path string, headers 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { resp.Body.Close() })
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
 		t.Fatalf("%s for client %d: got %s, want a clip", path, host, resp.Status)
 	}
 	return resp.Body
