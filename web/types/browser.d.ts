@@ -16,3 +16,19 @@ interface HTMLVideoElement {
   webkitEnterFullscreen?: () => void;
   webkitDisplayingFullscreen?: boolean;
 }
+
+interface VideoFrame {
+  /** Clockwise, in degrees. */
+  readonly rotation?: number;
+}
+
+/** Only Chromium has these two outside of workers. */
+declare class MediaStreamTrackProcessor {
+  constructor(options: { track: MediaStreamTrack; maxBufferSize?: number });
+  readonly readable: ReadableStream<VideoFrame>;
+}
+
+declare class MediaStreamTrackGenerator extends MediaStreamTrack {
+  constructor(options: { kind: 'video' });
+  readonly writable: WritableStream<VideoFrame>;
+}

@@ -18,8 +18,3 @@ interface Window {
   __probe: Probe;
   __settings: { cell: number; bits?: number; passive: boolean; light: boolean; decoded: boolean; relay: boolean; via?: string; omit: string };
 }
-
-declare class MediaStreamTrackProcessor {
-  constructor(options: { track: MediaStreamTrack; maxBufferSize?: number });
-  readonly readable: ReadableStream<VideoFrame>;
-}

@@ -240,6 +240,8 @@ export interface PublisherOptions {
   /** Also sends smaller sizes of video that is at least 640 pixels wide. */
   simulcast?: boolean;
   stereo?: boolean;
+  /** Turns the pixels of a turned phone instead of sending their rotation, so that HLS, clips and destinations are upright. */
+  upright?: boolean;
 }
 
 export type PublisherState = 'connecting' | 'live' | 'reconnecting' | 'failed' | 'closed';

@@ -76,6 +76,11 @@ export function withStereo(sdp) {
   }));
 }
 
+/** Removes the video orientation extension, so that a sender does not use it. @param {string} answer */
+export function withoutOrientation(answer) {
+  return joinLines(linesOf(answer).filter((line) => !/^a=extmap:\S+ urn:3gpp:video-orientation$/.test(line)));
+}
+
 /**
  * Returns the media addresses in an answer, which a firewall must allow.
  * @param {string} answer

@@ -308,6 +308,7 @@ async function start() {
     maxFramerate: captureOptions().fps,
     simulcast: $input('simulcast').checked,
     stereo: captureOptions().source === 'screen',
+    upright: true,
   });
   publisher = current;
   facts = current.diagnostics.facts;

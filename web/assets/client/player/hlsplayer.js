@@ -6,8 +6,10 @@
 /** @import { Change, Diagnostics, Outcome, State } from '../connection.js' */
 import { Backoff } from '../backoff.js';
 import { note } from '../connection.js';
+import { storedControllers } from './hlscontrollers.js';
 import { engineFor, fetchIndex, fetchKeyedURL, indexURL } from './hlsindex.js';
 import { LevelChoice } from './hlslevels.js';
+import { onRotation } from './hlsrotation.js';
 import { Reporter, elementReader } from './reports.js';
 import { asProblem, noticeFor } from '../problem.js';
 
@@ -49,6 +51,7 @@ export class HLSPlayer extends EventTarget {
   #libraryFailure = null;
   #stalls = 0;
   #movedAt = 0; // when playback last made progress
+  #rotatedAt = ''; // the URL of the last segment whose rotation ended an attempt
   #reportURL;
   /** @type {AbortController | null} ends the reports; null until something plays */
   #reporting = null;
@@ -197,7 +200,7 @@ export class HLSPlayer extends EventTarget {
         this.#setState('refused', { notice, problem });
         return;
       }
-      // An attempt also ends when the program gains a track, and the next can start at once.
+      // An attempt also ends when the program gains a track or changes its rotation, and the next can start at once.
       if (notice === ENDED && (this.#facts.firstFrameMs !== null || !this.live)) continue;
       if (performance.now() - start > STABLE_MS) lost.reset();
       if (!waiting) idle.reset();
@@ -245,7 +248,7 @@ export class HLSPlayer extends EventTarget {
         note(facts, 'lost', cause);
         playing.abort();
         this.#detach();
-        resolve(cause === 'ended' ? { notice: ENDED, waiting: true } : { notice: LOST });
+        resolve(cause === 'ended' || cause === 'rotated' ? { notice: ENDED, waiting: true } : { notice: LOST });
       };
       signal.addEventListener('abort', () => end('stopped'), listening);
       video.addEventListener('ended', () => end('ended'), listening);
@@ -277,6 +280,7 @@ export class HLSPlayer extends EventTarget {
       ...(this.captions && { lowLatencyMode: false, liveSyncDurationCount: 1 }),
       // The controller of interstitials would return to the start of the playlist after the subclass has chosen a position.
       ...(!this.live && { maxLiveSyncPlaybackRate: 1, interstitialsController: undefined, timelineOffset: this.timelineOffset }),
+      ...(!this.live && storedControllers(Library)),
       // No backBufferLength: if hls.js 1.7 trims while it loads parts, it forgets the earlier parts of that
       // segment, and can stall at its end. The browser evicts played media when it needs the space.
       capLevelToPlayerSize: this.#fit,
@@ -297,6 +301,11 @@ export class HLSPlayer extends EventTarget {
       note(this.#facts, 'hls', `${details} ${response?.code ?? ''}`.trim());
       const playlist = details === Library.ErrorDetails.LEVEL_LOAD_ERROR || details === Library.ErrorDetails.AUDIO_TRACK_LOAD_ERROR;
       if (fatal || (playlist && GONE.includes(response?.code ?? 0))) endSoon(details);
+    });
+    onRotation(hls, Library.Events, ({ url }) => {
+      if (this.#video.paused && url === this.#rotatedAt) return; // at the edge of a segment, each attempt could load its neighbour first
+      this.#rotatedAt = url;
+      endSoon('rotated');
     });
     if (this.live) this.#followGeneration(hls, Library, endSoon);
     // Only this event has the playlist before hls.js requests media. Any later, startLoad would abort the request for the

@@ -27,7 +27,7 @@ export class Publisher extends EventTarget {
   #error = null;
 
   /** @param {Public.PublisherOptions} options */
-  constructor({ server, room, token = '', stream, publication = '', codec, maxBitrate = 0, maxFramerate = 0, simulcast = false, stereo = false }) {
+  constructor({ server, room, token = '', stream, publication = '', codec, maxBitrate = 0, maxFramerate = 0, simulcast = false, stereo = false, upright = false }) {
     super();
     checkName('room', room);
     if (publication !== '') checkName('publication', publication);
@@ -40,7 +40,7 @@ export class Publisher extends EventTarget {
       token: () => this.#tokens.get(),
       stream,
       // HLS carries H264 without transcoding.
-      sending: { codec: codec?.toUpperCase() ?? '', preferredCodec: 'H264', maxBitrate, maxFramerate, simulcast, stereo },
+      sending: { codec: codec?.toUpperCase() ?? '', preferredCodec: 'H264', maxBitrate, maxFramerate, simulcast, stereo, upright },
     });
     this.#connection.addEventListener('state', (event) => this.#onState(/** @type {CustomEvent} */ (event).detail));
     this.#healthTimer = setInterval(() => this.#checkHealth(), HEALTH_MS);

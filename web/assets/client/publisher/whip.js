@@ -4,7 +4,8 @@
  */
 import { Connection } from '../connection.js';
 import { encodingsFor, withBitrate } from '../layers.js';
-import { withStereo } from '../sdp.js';
+import { withStereo, withoutOrientation } from '../sdp.js';
+import { UprightVideo, canSendUpright } from './upright.js';
 
 const LIVE_TIMEOUT_MS = 4000; // maximum wait for a new session to go live
 const POLL_MS = 100;
@@ -17,6 +18,7 @@ const POLL_MS = 100;
  * @property {number} maxFramerate frames per second; 0 for that of the source
  * @property {boolean} simulcast send several layers if the video is large enough when a session starts
  * @property {boolean} stereo Opus with two channels
+ * @property {boolean} [upright] turn the pixels of a turned camera
  */
 
 /** Publisher sends at most one audio and one video track. */
@@ -32,6 +34,9 @@ export class Publisher extends Connection {
   /** @type {RTCPeerConnection | null} the connection that is on standby */
   #paused = null;
   #pausing = Promise.resolve(); // serializes setParameters
+  #sendsUpright;
+  /** @type {UprightVideo | null} */
+  #upright = null;
 
   /**
    * @param {object} options
@@ -44,10 +49,15 @@ export class Publisher extends Connection {
   constructor({ url, token, stream, sending, iceServers = () => [] }) {
     /** @param {string} sdp */
     const munge = (sdp) => (sending.stereo ? withStereo(sdp) : sdp);
-    super({ url, token, iceServers, role: 'publisher', offered: munge, answered: munge, prepare: (pc) => this.#prepare(pc) });
+    const sendsUpright = Boolean(sending.upright) && canSendUpright();
+    /** @param {string} sdp */
+    const answered = (sdp) => munge(sendsUpright ? withoutOrientation(sdp) : sdp);
+    super({ url, token, iceServers, role: 'publisher', offered: munge, answered, prepare: (pc) => this.#prepare(pc) });
     this.#stream = stream;
     this.#tracks = stream.getTracks();
     this.#sending = sending;
+    this.#sendsUpright = sendsUpright;
+    this.addEventListener('state', () => { if (this.state === 'stopped' || this.state === 'refused') this.#closeUpright(); });
   }
 
   /** The tracks that are sent. */
@@ -102,7 +112,7 @@ export class Publisher extends Connection {
     // Browsers send redundant audio (RFC 2198) only if it comes first.
     offerFirst(pc.addTransceiver(audio ?? 'audio', init(audio)), RTCRtpReceiver.getCapabilities?.('audio'), 'audio/red');
     const sendEncodings = encodingsFor(video?.getSettings().width ?? 0, this.#sending);
-    const transceiver = pc.addTransceiver(video ?? 'video', { ...init(video), sendEncodings });
+    const transceiver = pc.addTransceiver(this.#trackToSend('video') ?? 'video', { ...init(video), sendEncodings });
     const { codec, preferredCodec } = this.#sending;
     if (codec) requireCodec(transceiver, codec);
     else if (preferredCodec) offerFirst(transceiver, RTCRtpSender.getCapabilities?.('video'), `video/${preferredCodec}`);
@@ -119,7 +129,7 @@ export class Publisher extends Connection {
     await this.#waitUntilLive(next, options);
     if (options.signal.aborted) throw new Error('the new session was lost before it went live');
     for (const { sender, receiver } of next.pc.getTransceivers()) { // they may have changed meanwhile
-      await sender.replaceTrack(this.#stream.getTracks().find((track) => track.kind === receiver.track.kind) ?? null);
+      await sender.replaceTrack(this.#trackToSend(receiver.track.kind));
     }
   }
 
@@ -146,10 +156,27 @@ export class Publisher extends Connection {
     this.#tracks = tracks;
     this.#stream = new MediaStream(tracks);
     if (this.pc?.signalingState === 'closed') return; // the next attempt uses them
-    for (const kind of ['audio', 'video']) {
-      const track = stream.getTracks().find((t) => t.kind === kind) ?? null;
-      await this.#sender(kind)?.replaceTrack(track);
-    }
+    for (const kind of ['audio', 'video']) await this.#updateSender(kind);
+  }
+
+  /** @param {string} kind */
+  async #updateSender(kind) {
+    await this.#sender(kind)?.replaceTrack(this.#trackToSend(kind));
+  }
+
+  /** @param {string} kind @returns {MediaStreamTrack | null} */
+  #trackToSend(kind) {
+    const source = this.#stream.getTracks().find((track) => track.kind === kind) ?? null;
+    if (kind !== 'video' || !this.#sendsUpright) return source;
+    if (source !== this.#upright?.source) this.#closeUpright();
+    if (!source) return null;
+    this.#upright ??= new UprightVideo(source, () => this.#updateSender(kind).catch(() => {})); // a later session takes the new track
+    return this.#upright.track;
+  }
+
+  #closeUpright() {
+    this.#upright?.close();
+    this.#upright = null;
   }
 
   /** @param {string} kind @returns {RTCRtpSender | undefined} */
