@@ -119,6 +119,9 @@ func place(audio, video []*segment) {
 		if i > 0 { // round the gap to whole frames, so that silence fills it exactly
 			gap := s.first() + offset - audio[i-1].end()
 			offset += gap.Round(s.silence()) - gap
+			if same, ok := audio[i-1].findSame(s, s.samples[0].Time+offset); ok {
+				offset = audio[i-1].samples[same].Time - s.samples[0].Time
+			}
 		}
 		s.move(curve{{0, offset}})
 		lag = measured[len(measured)-1].offset - offset

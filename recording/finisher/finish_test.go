@@ -106,6 +106,12 @@ func TestSeamless(t *testing.T) {
 		"the next session comes 7 ms later": {{Head: s1, to: 5}, {Head: s2, from: 4, to: 100, skew: 7 * time.Millisecond}},
 		"both nodes have both sessions":     {{Head: s1, to: 5}, {Head: s2, from: 5, to: 7}, {Head: s1Next, from: 3, to: 5}, {Head: s2Next, from: 5, to: 100}},
 		"the node's clock drifts":           {{Head: s1, to: 90, drift: 300e-6}, {Head: s2, from: 89, to: 100, drift: 300e-6}},
+		"the next node's first report is off": {{Head: s1, to: 5}, {Head: s1Next, from: 3, to: 100, edit: func(second int, runs []spool.Run) {
+			if second == 3 {
+				runs[0].Sync.Wall += 35 * time.Millisecond
+				runs[1].Sync.Wall += 35 * time.Millisecond
+			}
+		}}},
 		"some reports are wrong": {{Head: s1, to: 100, edit: func(second int, runs []spool.Run) {
 			if second%7 == 0 {
 				runs[0].Sync.Clock += 45000

@@ -20,6 +20,7 @@ type segment struct {
 	spacing time.Duration   // typical interval between samples
 	lag     time.Duration   // how far the part's clock is behind the node's at the start of the segment
 
+	wires      []uint32        // timestamp of each sample as the publisher sent it, until that first jumps
 	arrivals   []time.Duration // of each sample, since the Unix epoch; 0 if unknown
 	delays     curve           // delay from timestamp to arrival, by arrival time; may be empty
 	wrongClock int64           // see Track.WrongClock
@@ -78,7 +79,9 @@ func (s *segment) extend(more *spool.Stream, source uint16) {
 	}
 	s.Last, s.Packets, s.Syncs = more.Last, s.Packets+more.Packets, append(s.Syncs, more.Syncs...)
 	s.samples = slices.Grow(s.samples, len(more.Frames))
+	toWire := more.Syncs[0].Wire - uint32(more.Syncs[0].Clock)
 	for _, f := range more.Frames {
+		s.wires = append(s.wires, uint32(f.Time)+toWire)
 		s.samples = append(s.samples, frames.Sample{Time: s.ticks(f.Time), Offset: f.Offset, Size: f.Size, Source: source, Key: f.Key})
 		s.arrivals = append(s.arrivals, f.Arrived)
 		if s.Kind == spool.Audio {

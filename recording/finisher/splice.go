@@ -20,8 +20,11 @@ func splice(segments []*segment) (track []*segment) {
 			}
 			next.from = next.keyframeFor(end)
 		}
-		for start := next.first() - next.tolerance(); len(track) > 0; track = track[:len(track)-1] {
-			before := track[len(track)-1]
+		for ; len(track) > 0; track = track[:len(track)-1] {
+			before, start := track[len(track)-1], next.first()-next.tolerance()
+			if same, ok := before.findSame(next, next.samples[next.from].Time); ok {
+				before.to, start = same, next.first()-time.Millisecond
+			}
 			for before.to > before.from && before.last() >= start {
 				before.to--
 			}
@@ -32,6 +35,21 @@ func splice(segments []*segment) (track []*segment) {
 		track = append(track, next)
 	}
 	return track
+}
+
+// findSame returns the index of the sample with which another node's segment of the same RTP stream
+// begins, at about the given time. The nodes' times for it may differ by more than a frame.
+func (s *segment) findSame(next *segment, at time.Duration) (index int, ok bool) {
+	const maxDifference = 250 * time.Millisecond
+	if s.head.Leg == next.head.Leg || s.head.Session != next.head.Session || s.SSRC != next.SSRC {
+		return 0, false
+	}
+	for i := s.to - 1; i >= s.from; i-- {
+		if s.wires[i] == next.wires[next.from] {
+			return i, (s.samples[i].Time - at).Abs() <= maxDifference
+		}
+	}
+	return 0, false
 }
 
 // clampFutureFrames moves back frames whose timestamps lie after the time at which they
