@@ -51,6 +51,7 @@ func retime(audio, video []*segment) {
 	}
 	for _, s := range video {
 		if s.drifts() && !slices.ContainsFunc(kept, s.driftsWith) {
+			s.preferReportedDrift()
 			s.markWrongClock()
 			s.placeVideo()
 		}
@@ -175,6 +176,24 @@ func (s *segment) reportedOffsets() (c curve) {
 		}
 	}
 	return c
+}
+
+// preferReportedDrift replaces the delays of video with B-frames by the sender reports, if those show
+// the same slight drift. The arrival of a reordered frame says little about the time of its capture.
+func (s *segment) preferReportedDrift() {
+	// Only the first sync point after each report is current.
+	reports := slices.CompactFunc(s.reportedOffsets(), func(a, b point) bool { return (a.offset - b.offset).Abs() < time.Millisecond })
+	if len(reports) < 2 || slices.IsSorted(timesOf(s.samples)) {
+		return
+	}
+	for i, drift := 1, 1-s.speed(); i < len(reports); i++ {
+		if reported := slope(reports[i-1], reports[i]); reported*drift <= 0 || math.Abs(reported) > strongDrift {
+			return
+		}
+	}
+	if change := s.delays.changeDuring(s.delays); (reports.changeDuring(reports) - change).Abs() < change.Abs()/2 {
+		s.delays = reports
+	}
 }
 
 // isQueue reports whether the delays change by less than limit while the reports show a correct clock.

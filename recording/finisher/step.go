@@ -69,6 +69,7 @@ func correctSteps(audio, video []*segment) {
 			for _, o := range tracks[1] {
 				if o.head == s.head {
 					others = append(others, steps[o]...)
+					o.refuteQueued(steps[s])
 				}
 			}
 			s.applySteps(s.clockSteps(steps[s], others))
@@ -119,7 +120,8 @@ func (s *segment) findSteps() (steps []step) {
 		if size < 0 && s.advanceAt(i) < -size/2 { // the publisher has caught up, and its clock has not jumped
 			continue
 		}
-		if size.Abs() >= minStep && reaches(jump, size/2) && reaches(s.delay(i)-before, size/2) {
+		if size.Abs() >= minStep && reaches(jump, size/2) && reaches(s.delay(i)-before, size/2) &&
+			size.Abs() > s.reorderingChange(from, i, to) {
 			steps, since = append(steps, step{sample: i, at: s.arrivals[i], size: size}), i
 		}
 	}
@@ -128,6 +130,23 @@ func (s *segment) findSteps() (steps []step) {
 		steps[i].verdict = s.judge(steps[i], reports)
 	}
 	return steps
+}
+
+// reorderingChange returns how far B-frames alone may change the least delay from samples[from:at] to
+// samples[at:to]. At a variable frame rate, the frames that precede them arrive early by varying times.
+func (s *segment) reorderingChange(from, at, to int) time.Duration {
+	var least, most time.Duration = math.MaxInt64, 0
+	for i := max(1, from); i < min(to, len(s.samples)-1); i++ {
+		lead := s.samples[i].Time - s.samples[i-1].Time
+		if lead <= 0 || s.samples[i+1].Time >= s.samples[i].Time {
+			continue
+		}
+		if i == at { // leave out the step itself
+			lead -= max(0, s.advanceAt(i)-s.spacing)
+		}
+		least, most = min(least, lead), max(most, lead)
+	}
+	return max(0, most-least)
 }
 
 // advanceAt returns the time from the samples before i to the others. It is negative among B-frames,
@@ -176,6 +195,21 @@ func (s *segment) judge(st step, reports curve) verdict {
 		return refuted
 	}
 	return unreported
+}
+
+// refuteQueued refutes the unreported steps of the publisher's other track after which this one was
+// late too, but only for a while. That track may have ended before the queue was gone.
+func (s *segment) refuteQueued(steps []step) {
+	if len(steps) == 0 || len(s.delays) == 0 {
+		return
+	}
+	persistent := persistentDelays(s.delays)
+	for i, st := range steps {
+		at := st.at + arrivalWindow
+		if st.verdict == unreported && st.size > 0 && (s.delays.offsetAt(at)-persistent.offsetAt(at)-st.size).Abs() < st.size/4 {
+			steps[i].verdict = refuted
+		}
+	}
 }
 
 // clockSteps returns the steps that the clock has made. others are those of the publisher's other track.

@@ -93,3 +93,48 @@ func TestStallKeepsTheTimestamps(t *testing.T) {
 		}
 	}
 }
+
+// Both tracks are queued from second 5 to second 7. The audio ends before that is over.
+func TestQueueAtTheEndOfAudioIsNoStep(t *testing.T) {
+	const frame = 20 * time.Millisecond
+	_, _, times := finish(t, spoolSpec{to: 20, edit: func(second int, runs []spool.Run) {
+		for i := range runs {
+			r := &runs[i]
+			r.Synced = time.Unix(0, int64(r.Sync.Wall))
+			for n := range r.Units {
+				at := time.Duration(50*second+n) * frame
+				delay := max(0, min(500*time.Millisecond, at-4500*time.Millisecond, 7500*time.Millisecond-at))
+				if r.Kind == spool.Audio && second < 5 { // only its delay begins at one frame
+					delay = 0
+				}
+				r.Units[n].Arrived = r.Synced.Add(time.Duration(n)*frame + delay)
+			}
+		}
+		if second >= 7 {
+			runs[1].Units = nil
+		}
+	}})
+	if got, want := times[1][len(times[1])-1], 7*time.Second-frame; got != want {
+		t.Errorf("got the last audio at %v, want %v", got, want)
+	}
+}
+
+func TestWrongClockWithBFrames(t *testing.T) {
+	spec := pacedSpec(0, 0)
+	pace := spec.edit
+	spec.edit = func(second int, runs []spool.Run) {
+		pace(second, runs)
+		video := &runs[0]
+		video.Sync.Clock -= video.Sync.Clock / 20
+		for n := range video.Units {
+			video.Units[n].Time -= video.Units[n].Time / 20
+		}
+	}
+	_, _, times := finish(t, spec)
+	audio := times[1][len(times[1])-len(times[0]):] // without leading silence
+	for n, at := range times[0] {
+		if offset := at - audio[displayIndex(n)]; offset.Abs() > 20*time.Millisecond {
+			t.Fatalf("video frame %d is %v after its audio", n, offset)
+		}
+	}
+}
