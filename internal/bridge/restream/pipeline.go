@@ -53,6 +53,7 @@ type pipeline struct {
 
 	program             playout.Program
 	refreshed, lastLive time.Duration
+	draining            bool // the publisher has left, and its last frames are read until the next tick
 
 	video    videoTrack
 	videoErr error // why the program's video cannot be sent
@@ -176,11 +177,16 @@ func (p *pipeline) tick(ctx context.Context, now time.Duration) error {
 }
 
 // refresh adapts the inputs to the program.
-func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
-	p.program, err = p.readProgram()
+func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
+	next, err := p.readProgram()
 	if err != nil {
 		return err
 	}
+	p.draining = !p.draining && p.conn != nil && next.Publication == "" && p.program.Publication != ""
+	if p.draining {
+		return nil
+	}
+	p.program = next
 	program := &p.program
 	p.refreshed = now
 	switch {
