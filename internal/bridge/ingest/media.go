@@ -33,6 +33,7 @@ type media struct {
 	reported     time.Time
 	clock        streamClock
 	lastVideo    time.Duration
+	hasBFrames   bool
 	endRepair    func() // nil without B-frames
 
 	keepsOriginal bool // see hello.Original
@@ -46,8 +47,12 @@ type media struct {
 func (m *media) name() nameKey { return nameKey{m.labels.Room, m.labels.Publication} }
 
 func (m *media) writeVideo(f bridge.Frame) error {
-	if f.PTS < m.lastVideo && m.endRepair == nil && m.cfg.RepairBFrames {
-		m.endRepair = m.cfg.Transcoder.Repair(m.labels.Room, m.labels.Publication)
+	if f.PTS < m.lastVideo && !m.hasBFrames {
+		m.hasBFrames = true
+		m.clock.video = time.Time{} // by RTP, the previous picture could not be told from an early one
+		if m.cfg.RepairBFrames {
+			m.endRepair = m.cfg.Transcoder.Repair(m.labels.Room, m.labels.Publication)
+		}
 	}
 	m.lastVideo = f.PTS
 	if err := m.prepare(&m.video, f.Format.Codec); err != nil || m.video == nil {

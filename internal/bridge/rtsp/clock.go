@@ -84,6 +84,14 @@ func (o *decodingOrder) next(pts time.Duration) (dts time.Duration) {
 	return o.dts
 }
 
+// lead returns how long before its time the last packet's picture is decoded, and 0 for any other.
+func (o *decodingOrder) lead(pts time.Duration) time.Duration {
+	if pts != o.pts {
+		return 0
+	}
+	return pts - o.dts
+}
+
 // rateProbe compares the timestamps of a track's first frames of audio with their durations.
 type rateProbe struct {
 	announced int64 // the rate of the SDP

@@ -189,7 +189,7 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 		t.clock.probeRate(timestamp, f.Duration())
 		t.clock.ObserveBurst(t.clock.stamp(timestamp), f.Duration())
 		f.PTS = t.clock.At(t.clock.stamp(timestamp))
-		f.DTS = f.PTS
+		f.DTS = f.PTS - t.clock.order.lead(t.clock.stamp(timestamp))
 		r.awaitsVideo = r.awaitsVideo && !t.video && now.Sub(r.clocks.Start()) < videoTimeout
 		if !t.clock.Repeats(f.PTS) && !r.awaitsVideo {
 			r.ready = append(r.ready, f)
