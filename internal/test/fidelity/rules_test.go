@@ -18,6 +18,8 @@ const (
 	joinTime = 300 * time.Millisecond
 	// audioWait is how long a destination waits for audio before it connects.
 	audioWait = time.Second
+	// handoverWait is how long an encoder's move waits for a keyframe. The rest of that GOP is lost.
+	handoverWait = 12 * time.Second
 	// moveTime is how long a room takes to reach its next owner.
 	moveTime = 2 * time.Second
 )
@@ -70,6 +72,9 @@ func (r rules) mayLack(f *frame) bool {
 			return f.isBetween(r.at-playout.AudioGrace-muteMargin, resumed+joinTime)
 		}
 		return f.isBetween(r.at-muteMargin, resumed+joinTime)
+	case r.incident == move && r.protocol != whipProtocol && f.kind == video:
+		last, _ := r.keyframesAround(f.pts + 1)
+		return f.pts >= max(last, r.at)+handoverWait && last < r.at+handoverWait
 	}
 	return false
 }
@@ -112,6 +117,13 @@ func (r rules) mayRepeat(f *frame, inAnotherFile bool) bool {
 func (r rules) shareClock(a, b *frame) bool {
 	if r.incident == move && r.protocol == bridge.RTSP && a.kind == b.kind && a.n != b.n+1 {
 		return false
+	}
+	if r.output == destination && (r.incident == reconnect || r.incident == move && r.protocol == bridge.RTSP) {
+		// Black has used the time of a first picture that is complete only with the second.
+		_, resumed := r.keyframesAround(r.at)
+		if b.kind == video && b.isBetween(resumed, resumed+joinTime) || a.isBetween(resumed, resumed+joinTime) {
+			return false
+		}
 	}
 	return a.connection == b.connection && min(a.pts, b.pts) >= r.settled
 }

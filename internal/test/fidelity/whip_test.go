@@ -66,4 +66,7 @@ func (e *whipEncoder) send(f *frame) {
 	}
 }
 
-func (e *whipEncoder) close() { e.must(e.pc.GracefulClose()) }
+func (e *whipEncoder) close() {
+	time.Sleep(setupTime)
+	e.must(e.pc.GracefulClose())
+}

@@ -17,7 +17,7 @@ import (
 
 const (
 	roomPath = "/v1/rooms/demo"
-	// setupTime lets a handshake end, and the last frames arrive.
+	// setupTime lets a handshake end, and the last datagrams be read.
 	setupTime = 100 * time.Millisecond
 	// reconnectWindow is the least that a room may have.
 	reconnectWindow = 30 * time.Second
@@ -139,7 +139,6 @@ func (w *world) sendAll(list []*frame) {
 		time.Sleep(time.Until(start.Add(w.sendTime(f.dts))))
 		e.send(f)
 	}
-	time.Sleep(setupTime)
 }
 
 // operate causes the incidents that are an operator's.
