@@ -635,6 +635,7 @@ paths:
       - *hlsPlayer
       - *dvrFrom
       - *dvrTo
+      - { name: target, in: query, schema: { type: integer, minimum: 0, maximum: 60 }, description: "From a playlist: the longest segment, in seconds." }
     get:
       tags: [hls]
       summary: Get a media playlist of a room's past, or its media

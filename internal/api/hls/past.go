@@ -246,7 +246,8 @@ func (h *Past) mediaPlaylist(w http.ResponseWriter, r *api.Request, generation, 
 		return err
 	}
 	defer p.meter.close()
-	response, audience, err := view.Playlist(r.Context(), generation, name, span)
+	target, _ := strconv.Atoi(r.URL.Query().Get("target")) // without a number, no pieces are joined
+	response, audience, err := view.Playlist(r.Context(), generation, name, span, target)
 	if err != nil {
 		return unlessGone(r, err)
 	}

@@ -88,7 +88,7 @@ func benchmarkColdPlaylist(b *testing.B, n *testNode, name string) {
 	room, _ := n.node.Registry.Room(name)
 	for b.Loop() {
 		n.clearCaches()
-		response, _, err := n.view(room).Playlist(b.Context(), testStream.streamName(), "source.m3u8", Range{})
+		response, _, err := n.view(room).Playlist(b.Context(), testStream.streamName(), "source.m3u8", Range{}, 0)
 		if err != nil || len(pieceName.FindAllIndex(response.Body, -1)) != 7200 {
 			b.Fatal("want 7,200 pieces: ", err)
 		}

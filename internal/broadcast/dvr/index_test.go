@@ -35,7 +35,7 @@ func FuzzIndex(f *testing.F) {
 		}
 		for _, u := range usedRenditions(entries) {
 			u.variant("")
-			renderMedia(entries, u.name, 0, false)
+			renderMedia(entries, u.name, 0, targetFor(entries, false), false)
 		}
 		b := newClipBuilder(entries, 0, 1<<60)
 		b.movie.Sources = append(b.movie.Sources, nil)

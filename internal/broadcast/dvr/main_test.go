@@ -175,7 +175,7 @@ func (n *testNode) spans(room cluster.Room) []Span {
 
 func (n *testNode) playlist(room cluster.Room, rendition string, r Range) string {
 	n.t.Helper()
-	response, _, err := n.view(room).Playlist(n.t.Context(), testStream.streamName(), rendition+playlistSuffix, r)
+	response, _, err := n.view(room).Playlist(n.t.Context(), testStream.streamName(), rendition+playlistSuffix, r, 0)
 	if err != nil {
 		n.t.Fatal(err)
 	}

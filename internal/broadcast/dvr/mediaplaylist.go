@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 )
 
 // maxDateDrift is how far the dates that players derive from durations may be from the stored ones.
@@ -14,6 +16,9 @@ const maxDateDrift = 20 * time.Millisecond
 // dependentComment marks a segment that does not begin with a keyframe, for which HLS has no tag. The
 // browser client then loads the segments before it.
 const dependentComment = "#SLUICE-DEPENDENT\n"
+
+// maxTarget exceeds the duration of any segment.
+const maxTarget = time.Minute
 
 // segment is the pieces that a playlist lists as one file.
 type segment []entry
@@ -25,18 +30,39 @@ func (s segment) duration() (d time.Duration) {
 	return d
 }
 
-// segmentsOf joins the pieces of long GOPs. A listed segment must never change, so it leaves out one
-// whose beginning has expired, and unless isComplete one whose end is still to come.
-func segmentsOf(entries []entry, isComplete bool) (list []segment) {
-	start := 0
+// targetFor returns the target duration with which the GOPs of some entries are joined, or 0
+// if none needs that. It is in the URL of a media playlist, whose target duration must never change.
+func targetFor(entries []entry, isComplete bool) (target time.Duration) {
+	for i, s := range segmentsOf(entries, maxTarget, true) {
+		duration, isOpen := s.duration().Round(time.Second), !isComplete && s[len(s)-1] == entries[len(entries)-1] && s[len(s)-1].Continues
+		switch {
+		case len(s) == 1 || duration <= target:
+		case !isOpen:
+			target = max(duration, segmenter.TargetDuration)
+		case i > 0: // its length is unknown; the first is listed in pieces, or the playlist would be empty
+			target = segmenter.MaxSegment.Round(time.Second)
+		}
+	}
+	return target
+}
+
+// segmentsOf joins the pieces of long GOPs, up to a target duration. A listed segment must never change,
+// so it leaves out one whose beginning has expired, and unless isComplete one whose end is still to come.
+func segmentsOf(entries []entry, target time.Duration, isComplete bool) (list []segment) {
+	start, duration := 0, time.Duration(0)
 	for i, e := range entries {
-		isLast := i+1 == len(entries)
-		if isLast && (isComplete || !e.Continues) || !isLast && (entries[i+1].chunk != e.chunk || entries[i+1].Joined == e.Joined) {
-			list, start = append(list, entries[start:i+1]), i+1
+		duration += e.Duration
+		ends := isComplete || !e.Continues
+		if i+1 < len(entries) {
+			next := entries[i+1]
+			ends = next.chunk != e.chunk || next.Joined == e.Joined || (duration+next.Duration).Round(time.Second) > target
+		}
+		if ends || target == 0 {
+			list, start, duration = append(list, entries[start:i+1]), i+1, 0
 		}
 	}
 	first := entries[0]
-	if n := first.Number - first.index.pieces[0].Number; len(list) > 1 && n > 0 && first.index.pieces[n-1].Joined < first.Joined {
+	if n := first.Number - first.index.pieces[0].Number; target > 0 && len(list) > 1 && n > 0 && first.index.pieces[n-1].Joined < first.Joined {
 		return list[1:]
 	}
 	return list
@@ -77,19 +103,23 @@ func (s segment) files(rendition string, like *format) (init, file fileName) {
 }
 
 // renderMedia returns the media playlist of a rendition, or nil if no entry has it. Players begin at
-// from, or where they choose if that is 0.
-func renderMedia(entries []entry, rendition string, from millis, isComplete bool) []byte {
+// from, or where they choose if that is 0. target is a result of targetFor.
+func renderMedia(entries []entry, rendition string, from millis, target time.Duration, isComplete bool) []byte {
 	i := slices.IndexFunc(entries, func(e entry) bool { return e.find(rendition) != nil })
 	if i < 0 {
 		return nil
 	}
-	like, segments := entries[i].format(entries[i].find(rendition)), segmentsOf(entries, isComplete)
-	first, target := entries[0], seconds(entries[0].index.Target)
-	for _, s := range segments {
-		first, target = segments[0][0], max(target, s.duration().Round(time.Second))
+	like, segments := entries[i].format(entries[i].find(rendition)), segmentsOf(entries, target, isComplete)
+	first := entries[0]
+	if len(segments) > 0 {
+		first = segments[0][0]
+	}
+	sequence := first.Number
+	if target > 0 {
+		sequence -= first.Joined
 	}
 	b := fmt.Appendf(make([]byte, 0, 256+64*len(segments)), "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:%d\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n",
-		int(target.Seconds()), first.Number-first.Joined, first.Discontinuity)
+		max(first.index.Target, int(target.Seconds())), sequence, first.Discontinuity)
 	if from != 0 { // some parsers take an offset of 0 for a missing one
 		b = fmt.Appendf(b, "#EXT-X-START:TIME-OFFSET=%.3f\n", max(from.sub(first.Date), time.Millisecond).Seconds())
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,10 +38,10 @@ type window struct {
 
 // Index returns the multivariant playlist of a range. Its URLs begin with NoKey and a slash.
 func (v View) Index(ctx context.Context, r Range) (*hls.Response, error) {
-	return v.playlist(ctx, r, nil, "", func(w window, entries []entry, _ bool) []byte {
+	return v.playlist(ctx, r, nil, variantKey{}, func(w window, entries []entry, isComplete bool) []byte {
 		query := ""
 		if r != (Range{}) {
-			query = "?from=" + w.from.time().Format(dateLayout)
+			query = "&from=" + w.from.time().Format(dateLayout)
 		}
 		if !r.To.IsZero() {
 			// While the publisher is absent, a range up to now would get its end only later, and
@@ -50,6 +51,10 @@ func (v View) Index(ctx context.Context, r Range) (*hls.Response, error) {
 			}
 			query += "&to=" + w.to.time().Format(dateLayout)
 		}
+		if target := targetFor(entries, isComplete); target > 0 {
+			query += "&target=" + strconv.Itoa(int(target.Seconds()))
+		}
+		query = strings.Replace(query, "&", "?", 1)
 		x := multivariant.Playlist{Captions: v.room.Captions}
 		for _, u := range usedRenditions(entries) {
 			variant := u.variant(NoKey + "/" + w.streamName() + "/" + u.name + playlistSuffix + query)
@@ -66,29 +71,28 @@ func (v View) Index(ctx context.Context, r Range) (*hls.Response, error) {
 	})
 }
 
-// Playlist returns a media playlist that an index names, and its audience.
-func (v View) Playlist(ctx context.Context, streamName, file string, r Range) (*hls.Response, Audience, error) {
+// Playlist returns a media playlist that an index names, and its audience. target is from its URL, or 0.
+func (v View) Playlist(ctx context.Context, streamName, file string, r Range, target int) (*hls.Response, Audience, error) {
 	st, ok := parseStream(streamName)
-	if !ok || !v.sight.includes(st.audience) || len(file) > maxFileName {
+	if !ok || !v.sight.includes(st.audience) || len(file) > maxFileName || target < 0 || target > int(maxTarget.Seconds()) {
 		return nil, "", errGone
 	}
 	v.sight = Sight{true, true, true} // so that all who may see the stream share the result
 	rendition := strings.Clone(strings.TrimSuffix(file, playlistSuffix))
 	st = stream{Audience(strings.Clone(string(st.audience))), strings.Clone(st.generation)} // the URL may be long
-	response, err := v.playlist(ctx, r, &st, rendition, func(w window, entries []entry, isCut bool) []byte {
-		last := w.chunks[len(w.chunks)-1]
+	response, err := v.playlist(ctx, r, &st, variantKey{rendition, target}, func(w window, entries []entry, isComplete bool) []byte {
 		var from millis
 		if !r.From.IsZero() {
 			from = w.from
 		}
-		return renderMedia(entries, rendition, from, !w.open || isCut || max(last.last, w.span.to) >= w.to)
+		return renderMedia(entries, rendition, from, seconds(target), isComplete)
 	})
 	return response, st.audience, err
 }
 
 // playlist returns the cached result of render, which is nil if there is no such playlist.
-func (v View) playlist(ctx context.Context, r Range, only *stream, rendition string, render func(w window, entries []entry, isCut bool) []byte) (*hls.Response, error) {
-	key := viewKey{series: v.series, revision: v.room.Revision, sight: v.sight, rendition: rendition}
+func (v View) playlist(ctx context.Context, r Range, only *stream, variant variantKey, render func(w window, entries []entry, isComplete bool) []byte) (*hls.Response, error) {
+	key := viewKey{series: v.series, revision: v.room.Revision, sight: v.sight, variant: variant}
 	if only != nil {
 		key.stream = *only
 	}
@@ -122,7 +126,8 @@ func (v View) playlist(ctx context.Context, r Range, only *stream, rendition str
 			return nil, 0, err
 		}
 		defer v.service.turn.release()
-		response := &hls.Response{Body: render(w, entries, isCut)}
+		isComplete := !w.open || isCut || max(w.chunks[len(w.chunks)-1].last, w.span.to) >= w.to
+		response := &hls.Response{Body: render(w, entries, isComplete)}
 		if response.Body == nil {
 			return nil, 0, errGone
 		}

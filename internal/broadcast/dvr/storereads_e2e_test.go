@@ -128,7 +128,7 @@ func TestE2EUnlistedStoreShortensNothing(t *testing.T) {
 			n.t.Errorf("got %v for a clip, want %v", err, errStore)
 		}
 		for _, r := range []Range{{}, {From: start}, {To: end}, {start, end}} {
-			if _, _, err := n.view(n.room).Playlist(n.t.Context(), testStream.streamName(), "source.m3u8", r); !errors.Is(err, errStore) {
+			if _, _, err := n.view(n.room).Playlist(n.t.Context(), testStream.streamName(), "source.m3u8", r, 0); !errors.Is(err, errStore) {
 				n.t.Errorf("got %v for the playlist of %v, want %v", err, r, errStore)
 			}
 		}

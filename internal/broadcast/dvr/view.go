@@ -116,9 +116,15 @@ type viewKey struct {
 	sight    Sight
 
 	// These are set only for a playlist.
-	stream    stream // zero for an index
+	stream   stream // zero for an index
+	variant  variantKey
+	from, to millis // 0 if absent
+}
+
+// variantKey tells the media playlists of a stream apart.
+type variantKey struct {
 	rendition string
-	from, to  millis // 0 if absent
+	target    int // seconds
 }
 
 // shared returns the result of load, which equal requests share for viewLifetime. The size of the

@@ -75,6 +75,10 @@ func (c *Checker) checkMedia(urlPath string, text []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	dir, name := path.Split(urlPath)
+	if _, rest, ok := strings.Cut(name, "target="); ok { // an index names only playlists with the same one
+		target, _, _ := strings.Cut(rest, "&")
+		dir += target
+	}
 	if c.streams == nil {
 		c.streams = map[string]*stream{}
 	}

@@ -10,7 +10,7 @@ import (
 
 const (
 	// maxFrameDuration is the longest hole that needs no filler, because the frame before it lasts so long.
-	maxFrameDuration = 8 * time.Second
+	maxFrameDuration = TargetDuration + fillerInterval
 	// minBlack is the shortest mute or absence that is shown as black.
 	minBlack       = 250 * time.Millisecond
 	fillerInterval = 125 * time.Millisecond
@@ -50,7 +50,7 @@ func (v *mainVideo) add(f frame) {
 		for i := range v.frames {
 			v.frames[i].unlisted = true
 		}
-	case hole > maxFrameDuration-fillerInterval, hole > minBlack && (v.newest.filler || v.isBlank && f.key):
+	case v.newest.at > 0 && f.at-v.newest.at > maxFrameDuration, hole > minBlack && (v.newest.filler || v.isBlank && f.key):
 		v.fill(f.at - fillerInterval)
 	}
 	v.needsKey = v.needsKey && !f.key

@@ -10,9 +10,10 @@ import (
 
 const (
 	// A piece ends before a keyframe if another GOP would take it beyond longestPiece, and otherwise
-	// before the first frame after that on which no earlier one is shown later, or at forcedCut.
+	// before the first later frame that is shown after all earlier ones. It never exceeds forcedCut,
+	// which rounds to the target duration.
 	longestPiece = TargetDuration + 100*time.Millisecond
-	forcedCut    = TargetDuration + 800*time.Millisecond
+	forcedCut    = TargetDuration + 450*time.Millisecond
 	// maxJoinedGOP is the longest keyframe interval at which each segment begins with a keyframe.
 	maxJoinedGOP = 30 * time.Second
 
@@ -100,41 +101,49 @@ func (m *muxer) collect(final time.Duration) bool {
 		m.open.startsWithKey = v.frames[0].key
 	}
 	p, n := m.open, 0
-	for ; n < available && p.Duration == 0; n++ {
-		f, isLast, next := v.frames[n], n+1 == len(v.frames), final
-		if !isLast {
+	for ; n < available; n++ {
+		f, at, next := v.frames[n], v.times[n], final
+		if n+1 < len(v.frames) {
 			next = v.times[n+1]
 		}
+		changes := audioChange > 0 && at >= audioChange || p.Position < m.offAir && at >= m.offAir || !f.format.Equal(p.video.format)
+		if p.video.count > 0 && (changes || m.isFullBefore(f, at, next)) {
+			p.Duration = max(at-p.Position, rushStep)
+			p.Continues = !changes && !f.key && (p.startsWithKey || p.isJoined) && at-m.lastKey <= maxJoinedGOP
+			break
+		}
+		m.deliverFragment()
 		v.write(p.video, n, next)
 		p.shown, p.hasPicture = max(p.shown, f.at), p.hasPicture || !f.filler
 		if f.key {
-			m.lastKey = v.times[n]
-		}
-		switch {
-		case isLast, audioChange > 0 && next >= audioChange, p.Position < m.offAir && next >= m.offAir, !v.frames[n+1].format.Equal(p.video.format):
-			p.Duration = max(next-p.Position, rushStep)
-		case m.isFullBefore(v.frames[n+1], next):
-			p.Duration = max(next-p.Position, rushStep)
-			p.Continues = !v.frames[n+1].key && (p.startsWithKey || p.isJoined) && next-m.lastKey <= maxJoinedGOP
-		case p.video.end-p.video.fragment.Start >= fragmentTicks || p.video.pending >= fragmentBytes:
-			step := p.Piece
-			step.Partial, step.Delivered = true, p.video.delivered
-			step.Media = []Media{p.video.flush(m.nextFragment())}
-			m.sink.Add(step)
+			m.lastKey = at
 		}
 	}
 	v.drop(n)
+	if len(v.frames) == 0 {
+		p.Duration = max(final-p.Position, rushStep)
+	}
 	return p.Duration > 0
 }
 
-// isFullBefore reports whether the open piece ends before a frame with a decoding time.
-func (m *muxer) isFullBefore(f frame, at time.Duration) bool {
+// deliverFragment passes the main video of the open piece to the sink, if there is enough of it.
+func (m *muxer) deliverFragment() {
+	if b := m.open.video; b.count > 0 && (b.end-b.fragment.Start >= fragmentTicks || b.pending >= fragmentBytes) {
+		step := m.open.Piece
+		step.Partial, step.Delivered = true, b.delivered
+		step.Media = []Media{b.flush(m.nextFragment())}
+		m.sink.Add(step)
+	}
+}
+
+// isFullBefore reports whether the open piece ends before a frame that lasts from at to next.
+func (m *muxer) isFullBefore(f frame, at, next time.Duration) bool {
 	p := m.open
 	age, size := at-p.Position, p.video.delivered+p.video.pending
 	if f.key && (!p.startsWithKey || age+at-m.lastKey > longestPiece || size >= fullPiece) {
 		return true
 	}
-	return age > longestPiece && p.shown < at || age >= forcedCut || size >= maxPiece || p.video.count >= maxPieceFrames
+	return age > longestPiece && p.shown < at || next-p.Position > forcedCut || size >= maxPiece || p.video.count >= maxPieceFrames
 }
 
 // collectAudio is collect for a generation without video.

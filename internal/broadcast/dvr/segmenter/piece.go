@@ -7,7 +7,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/cmaf"
 )
 
-// TargetDuration is the usual length of a piece. None is longer than 15 s.
+// TargetDuration is the longest duration of a piece, rounded to a second.
 const TargetDuration = 6 * time.Second
 
 // MaxSegment is the longest time from the start of a segment to that of its last piece.

@@ -59,8 +59,11 @@ func TestListedSegmentsBeginWithKeyframes(t *testing.T) {
 		keyframes := []int{0, 10, 40, 48, 70, 80}
 		fixture.HLSPublish(t, n, "demo", "", videoWithKeyframesAt(keyframes...))
 		time.Sleep(12 * time.Second)
-		seen := 0
-		for range 12 {
+		seen, early := 0, fixture.DVROpen(t, n, fixture.DVRIndex)
+		for round := range 12 {
+			if round < 7 { // its target duration is too short for the second GOP, and must not change
+				early = fixture.DVRLoad(t, n, early.Path)
+			}
 			p := fixture.DVROpen(t, n, fixture.DVRIndex)
 			first, _ := strconv.Atoi(regexp.MustCompile(`MEDIA-SEQUENCE:(\d+)`).FindStringSubmatch(p.Text)[1])
 			for i, path := range p.Segments {
