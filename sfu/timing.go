@@ -29,6 +29,8 @@ const (
 	// maxNTPStep is how late a sender report may be before the delay is attributed to
 	// the publisher's clock rather than the network.
 	maxNTPStep = 2 * time.Second
+	// Late reports are the backlog of a stall while their delay falls by minCatchUp in backlogInterval.
+	minCatchUp, backlogInterval = 20 * time.Millisecond, 500 * time.Millisecond
 )
 
 // claimTiming maps the RTP timestamps of a claim's tracks to the gateway's clock, to
@@ -81,7 +83,8 @@ type trackTiming struct {
 	arrival  clockMapping  // of the least delayed packet
 	moved    time.Duration // when arrival was last replaced or relaxed by driftRate
 	reported bool
-	report   clockMapping // of the last sender report
+	report   clockMapping  // of the last sender report
+	sent     time.Duration // of that report, as in reportSample
 
 	valid      bool
 	target     clockMapping  // the mapping that clock converges to
@@ -180,14 +183,22 @@ func (g *claimTiming) sample(t *trackTiming, ntp uint64, timestamp uint32, at ti
 	sent := rtptime.Duration(int64(ntp-g.base), rtptime.NTPRate)
 	r := reportSample{track: t, timestamp: timestamp, sent: sent, offset: at - sent}
 	expected := g.offset + time.Duration(float64(at-g.sampled)*driftRate)
+	wasSet := t.reported && abs(t.ticks(int32(timestamp-t.report.rtp))-(sent-t.sent)) > maxSlew
+	isSoon := at-g.late.sent-g.late.offset < backlogInterval
 	switch {
 	case r.offset-expected <= maxNTPStep:
-		g.offset = min(r.offset, expected)
-	case g.late.track == nil:
-		g.late = r
+		g.setOffset(min(r.offset, expected), t.reported && !wasSet)
+	case g.late.track == nil, !wasSet && (isSoon || g.late.offset-r.offset >= minCatchUp):
+		if g.late.track == nil || !isSoon {
+			g.late = r
+		}
+		if !t.reported && r.offset-expected <= maxReportError { // its arrivals are as late
+			g.apply(r)
+			g.retarget(at)
+		}
 		return
-	default: // late twice in a row: the publisher's clock was set back
-		g.offset = r.offset
+	default: // late twice in a row: the publisher's clock was set back, or the delay lasts
+		g.setOffset(r.offset, t.reported && !wasSet)
 		if abs(g.late.offset-r.offset) <= maxNTPStep { // both tracks must take the step together
 			g.apply(g.late)
 		}
@@ -197,13 +208,23 @@ func (g *claimTiming) sample(t *trackTiming, ntp uint64, timestamp uint32, at ti
 	g.retarget(at)
 }
 
+// setOffset changes the offset. If the network's delay is the cause, all tracks move by the same time.
+func (g *claimTiming) setOffset(offset time.Duration, isDelay bool) {
+	if isDelay {
+		for _, t := range g.tracks {
+			t.report.at += offset - g.offset
+		}
+	}
+	g.offset = offset
+}
+
 // apply makes r the last sender report of its track.
 func (g *claimTiming) apply(r reportSample) {
 	t := r.track
 	if t.derived && !t.reported {
 		t.valid = false // do not slew from arrival times, which include the transcoder's delay
 	}
-	t.report, t.reported = clockMapping{r.timestamp, r.sent + g.offset}, true
+	t.report, t.sent, t.reported = clockMapping{r.timestamp, r.sent + g.offset}, r.sent, true
 }
 
 // synced reports whether every active track has a sender report. Using reports for only

@@ -221,9 +221,23 @@ func TestClockStepAppliesToBothTracks(t *testing.T) {
 	s.report(s.a, 0, 0)
 	s.report(s.v, time.Second, stall)
 	s.report(s.a, time.Second, stall)
-	a, v := s.captured(t, time.Second+stall)
-	near(t, "audio", a, time.Second, time.Millisecond)
-	near(t, "video", v, time.Second, time.Millisecond)
+	s.report(s.v, 2*time.Second, stall)
+	a, v := s.captured(t, 2*time.Second+stall)
+	near(t, "audio", a, 2*time.Second, time.Millisecond)
+	near(t, "video", v, 2*time.Second, time.Millisecond)
+}
+
+func TestBacklogIsNoClockStep(t *testing.T) {
+	s := newAVSender()
+	s.media(0)
+	for i, ms := range []int{0, 4000, 3500, 3000, 2500} {
+		sent, delay := time.Duration(i)*time.Second, time.Duration(ms)*time.Millisecond
+		s.report(s.v, sent, delay)
+		s.report(s.a, sent, delay)
+		a, v := s.captured(t, sent+delay)
+		near(t, "audio", a, sent+delay, time.Millisecond)
+		near(t, "video", v, sent+delay, time.Millisecond)
+	}
 }
 
 // A report that the network delayed is not confirmed by a later step of the publisher's clock.
