@@ -168,7 +168,9 @@ func (g *Gateway) openPlacement(context.Context) error {
 	g.owner = placement.NewOwner(placement.OwnerConfig{
 		Node: g.node, RPC: g.rpc, Placer: g.placer, Edges: g.edges, SFU: g.sfu, Sessions: sessions,
 		RoomLog: g.roomLog, Recordings: g.record.Archive, Log: g.log,
-		IsStreaming: func(room string) bool { return g.remotes.IsRunning(room) || g.hls.IsPackaging(room) },
+		IsStreaming: func(room string) bool {
+			return g.remotes.IsRunning(room) || g.hls.IsPackaging(room) || g.dvr.IsStoring(room)
+		},
 	})
 	g.drainer = drain.New(drain.Config{
 		Node: g.node, Placer: g.placer, Owner: g.owner, SFU: g.sfu, Sessions: sessions, TURN: g.turn,

@@ -61,11 +61,15 @@ func segmentsOf(entries []entry, target time.Duration, isComplete bool) (list []
 			list, start, duration = append(list, entries[start:i+1]), i+1, 0
 		}
 	}
-	first := entries[0]
-	if n := first.Number - first.index.pieces[0].Number; target > 0 && len(list) > 1 && n > 0 && first.index.pieces[n-1].Joined < first.Joined {
-		return list[1:]
+	for target > 0 && len(list) > 1 && list[0][0].continuesSegment() {
+		list = list[1:]
 	}
 	return list
+}
+
+func (e entry) continuesSegment() bool {
+	n := e.Number - e.index.pieces[0].Number
+	return n > 0 && e.index.pieces[n-1].Joined < e.Joined
 }
 
 // find returns the first media of a rendition in s, or nil. Video counts only if every piece has it.

@@ -234,6 +234,9 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
+// IsStoring reports whether a room has a generation on this node, as it does in its reconnect window.
+func (s *Service) IsStoring(room string) bool { return s.generations.lookup(room) != nil }
+
 // Flush ends all generations, and waits until their pieces are on the disk.
 func (s *Service) Flush() {
 	s.generations.close()

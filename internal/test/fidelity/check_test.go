@@ -69,7 +69,7 @@ func (c *comparison) checkSamples(samples []sample) {
 		}
 		c.require(c.isUnchanged(f, s.data), f, "is changed")
 		c.require(!c.isMuted(f), f, "is not muted")
-		c.require(f.key || !s.beginsSegment || c.output == liveHLS, f, "begins a segment without a keyframe")
+		c.require(f.key || !s.beginsSegment || c.mayBeginSegment(f), f, "begins a segment without a keyframe")
 		if !f.key && f.n != next[s.file] {
 			c.require(false, f, "cannot be decoded")
 			continue

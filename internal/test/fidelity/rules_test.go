@@ -127,3 +127,10 @@ func (r rules) shareClock(a, b *frame) bool {
 	}
 	return a.connection == b.connection && min(a.pts, b.pts) >= r.settled
 }
+
+// mayBeginSegment reports whether a picture may do so without being a keyframe. Without ffmpeg, another
+// rate of the audio needs a discontinuity at once.
+func (r rules) mayBeginSegment(f *frame) bool {
+	at := r.changeAt[audio]
+	return r.output == liveHLS || r.change[audio] == changesRate && r.isInterrupted(f, at-time.Second, at+time.Second)
+}

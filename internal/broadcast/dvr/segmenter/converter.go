@@ -26,6 +26,7 @@ type converter struct {
 	tool    *ffmpeg.Tool // may be nil
 	account *memory.Account
 	log     *slog.Logger
+	timeout time.Duration // for finish
 
 	probed, available bool
 
@@ -102,7 +103,7 @@ func (c *converter) finish(out *audioQueue) {
 	for silence.At = c.end; silence.At < c.end+encoderDelay; silence.At += silence.Duration {
 		c.waiting = append(c.waiting, silence)
 	}
-	timeout, margin := time.After(finishTimeout), playout.Silence(&c.format.Track).Duration/2
+	timeout, margin := time.After(c.timeout), playout.Silence(&c.format.Track).Duration/2
 	for c.exchange(out); out.end+margin < c.end && !c.account.Ended(); c.exchange(out) {
 		select {
 		case f := <-c.encoder.Frames():

@@ -29,7 +29,7 @@ func (l *layer) isReady(end time.Duration) bool {
 
 // take removes the frames of a piece, and returns them, or nil if they do not cover it.
 func (l *layer) take(p *openPiece) *mediaBuilder {
-	start, end := p.Position, p.Position+p.Duration
+	start, end := p.videoStart, p.Position+p.Duration
 	from, isKey := l.cutAt(start)
 	if !p.startsWithKey && l.format != nil {
 		from, isKey = 0, true
@@ -59,6 +59,6 @@ func (l *layer) cutAt(at time.Duration) (index int, isKey bool) {
 			return i, true
 		}
 	}
-	index, _ = slices.BinarySearch(l.times, at-rushStep)
+	index, _ = slices.BinarySearch(l.times, at-shortest)
 	return index, false
 }

@@ -112,7 +112,7 @@ func (v *mainVideo) pushReplay() {
 // extendTo makes the video last until a time. Any filler after that begins with a keyframe.
 func (v *mainVideo) extendTo(end time.Duration) {
 	if v.exists() && (v.newest.at == 0 || end-v.newest.at > maxFrameDuration || v.isBlank && end-v.end > minBlack) {
-		v.fill(end - rushStep)
+		v.fill(end - shortest)
 	}
 	v.end, v.blacks = max(v.end, end), 0
 }

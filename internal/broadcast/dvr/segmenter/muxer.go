@@ -15,7 +15,7 @@ const (
 	longestPiece = TargetDuration + 100*time.Millisecond
 	forcedCut    = TargetDuration + 450*time.Millisecond
 	// maxJoinedGOP is the longest keyframe interval at which each segment begins with a keyframe.
-	maxJoinedGOP = 30 * time.Second
+	maxJoinedGOP = 32 * time.Second // 30 s by a wrong clock
 
 	// From fullPiece bytes on, a piece ends at the next keyframe, and from maxPiece on at once.
 	fullPiece, maxPiece = 8 << 20, 32 << 20
@@ -32,6 +32,7 @@ const (
 type openPiece struct {
 	Piece
 	video         *mediaBuilder // nil without video
+	videoStart    time.Duration
 	startsWithKey bool
 	isJoined      bool          // it continues the segment of the piece before
 	hasPicture    bool          // some video is the publisher's
@@ -97,8 +98,11 @@ func (m *muxer) collect(final time.Duration) bool {
 	}
 	if m.open == nil {
 		m.openPiece()
-		m.open.video = &mediaBuilder{rendition: MainVideo, format: v.frames[0].format, end: cmaf.VideoTicks(m.open.Position)}
-		m.open.startsWithKey = v.frames[0].key
+		m.open.videoStart, m.open.startsWithKey = m.open.Position, v.frames[0].key
+		if m.open.Number == 0 { // it may begin with audio
+			m.open.videoStart = v.times[0]
+		}
+		m.open.video = &mediaBuilder{rendition: MainVideo, format: v.frames[0].format, end: cmaf.VideoTicks(m.open.videoStart)}
 	}
 	p, n := m.open, 0
 	for ; n < available; n++ {
@@ -108,7 +112,7 @@ func (m *muxer) collect(final time.Duration) bool {
 		}
 		changes := audioChange > 0 && at >= audioChange || p.Position < m.offAir && at >= m.offAir || !f.format.Equal(p.video.format)
 		if p.video.count > 0 && (changes || m.isFullBefore(f, at, next)) {
-			p.Duration = max(at-p.Position, rushStep)
+			p.Duration = max(at-p.Position, shortest)
 			p.Continues = !changes && !f.key && (p.startsWithKey || p.isJoined) && at-m.lastKey <= maxJoinedGOP
 			break
 		}
@@ -121,7 +125,7 @@ func (m *muxer) collect(final time.Duration) bool {
 	}
 	v.drop(n)
 	if len(v.frames) == 0 {
-		p.Duration = max(final-p.Position, rushStep)
+		p.Duration = max(final-p.Position, shortest)
 	}
 	return p.Duration > 0
 }

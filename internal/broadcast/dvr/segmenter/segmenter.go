@@ -141,7 +141,7 @@ func newSegmenter(cfg Config, follower *sfu.Follower, account *memory.Account) *
 	s.timeline.startAt(timelineStart, timelineStart)
 	s.transcoding = transcoding{transcoder: cfg.Transcoder, room: cfg.Room}
 	s.video = videoFeed{inputs: &s.inputs, timeline: &s.timeline}
-	s.audio = audioTrack{timeline: &s.timeline, converter: converter{tool: cfg.FFmpeg, account: account, log: cfg.Log.With("room", cfg.Room)}}
+	s.audio = audioTrack{timeline: &s.timeline, converter: converter{tool: cfg.FFmpeg, account: account, timeout: finishTimeout, log: cfg.Log.With("room", cfg.Room)}}
 	s.muxer = muxer{epoch: s.inputs.epoch, timeline: &s.timeline, video: &s.video, audio: &s.audio, last: Piece{Number: -1}}
 	return s
 }

@@ -8,9 +8,11 @@ import (
 )
 
 const (
-	// rushStep is the duration of a frame whose time has been taken. Later frames depend on it, so it
-	// is shown briefly instead of being dropped.
-	rushStep = time.Millisecond
+	// rushFactor is how much faster frames are shown whose time has been taken. They cannot be dropped,
+	// because later frames depend on them.
+	rushFactor = 400
+	// shortest is the least duration of a piece, and the error of a time that is tolerated.
+	shortest = time.Millisecond
 	// minStep keeps the times of two frames distinct in ticks.
 	minStep = 20 * time.Microsecond
 	// usualReorder is expected before a stream has shown any B-frames.
@@ -37,7 +39,7 @@ func (q *videoQueue) push(f frame) {
 	if f.reordered && !q.previous.filler && !q.newest.filler && f.media < q.newest.media {
 		f.at = q.interpolate(f.media)
 	} else {
-		f.at = max(f.at, q.newest.at+rushStep)
+		f.at = max(f.at, q.newest.at+min(max((f.media-q.newest.media)/rushFactor, 2*minStep), 2*shortest))
 		q.previous, q.newest = q.newest, frame{at: f.at, media: f.media, filler: f.filler}
 	}
 	i, _ := slices.BinarySearch(q.times, f.at-minStep+1)

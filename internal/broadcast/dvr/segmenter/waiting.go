@@ -68,10 +68,10 @@ func (s *segmenter) write(ctx context.Context, now time.Duration, mustHurry bool
 	}
 }
 
-// firstTime returns the time of the first picture, or else that of the first audio.
+// firstTime returns the time of the first frame. It ignores audio that is long before the video.
 func (s *segmenter) firstTime() time.Duration {
 	if times := s.video.main.times; len(times) > 0 {
-		return times[0]
+		return min(times[0], max(cmp.Or(s.audio.first, times[0]), times[0]-maxAudioLead))
 	}
 	return cmp.Or(s.audio.first, timelineStart)
 }
