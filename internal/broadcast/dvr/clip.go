@@ -69,6 +69,10 @@ func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 			indexMemory = int(x.size) + x.memory()
 			b.movie.Sources = append(b.movie.Sources, &chunkReader{ctx, v.service.fetcher, v.series, *e.chunk, x.mediaSize, buffers})
 		}
+		b.to = to
+		if i+1 < len(entries) { // dates overlap where they were corrected, and the next piece may depend on all of this one
+			b.to = max(to, e.end()+1)
+		}
 		n := e.Number - e.chunk.first
 		if n < 0 || n >= len(x.pieces) || len(b.movie.Sources) > math.MaxUint16 || !b.add(entry{&x.pieces[n], e.chunk, x}) {
 			break

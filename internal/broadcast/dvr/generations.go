@@ -37,7 +37,7 @@ type generation struct {
 	revision atomic.Uint64             // the latest of the room that it was checked with
 	epoch    uint64                    // of the ownership
 	outdated atomic.Pointer[time.Time] // since when its audience has changed; the zero time if that is unknown
-	stop     context.CancelFunc
+	stop     context.CancelCauseFunc
 
 	done     chan struct{} // is closed once the next two are set
 	handover *segmenter.Handover
@@ -62,8 +62,8 @@ func (gs *generations) audienceOf(r cluster.Room) Audience {
 
 // run stores one generation of a room, and returns the error of its segmenter.
 func (gs *generations) run(ctx context.Context, name string) (err error) {
-	running, stop := context.WithCancel(ctx)
-	defer stop()
+	running, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 	g, since := gs.begin(name, stop)
 	if g == nil {
 		return nil
@@ -86,7 +86,7 @@ func (gs *generations) run(ctx context.Context, name string) (err error) {
 }
 
 // begin registers a generation for a room's present settings, or returns nil if there is to be none.
-func (gs *generations) begin(name string, stop context.CancelFunc) (g *generation, since time.Time) {
+func (gs *generations) begin(name string, stop context.CancelCauseFunc) (g *generation, since time.Time) {
 	registry := gs.cfg.Node.Registry
 	r, _ := registry.Room(name)
 	if r.DVR == nil {
@@ -127,7 +127,7 @@ func (g *generation) allows(at time.Time) bool {
 // end stops the generation, which must not store what has arrived since a time.
 func (g *generation) end(since time.Time) {
 	g.outdated.CompareAndSwap(nil, &since)
-	g.stop()
+	g.stop(nil)
 }
 
 // apply receives a registry change. It does not block.
@@ -213,7 +213,7 @@ func (gs *generations) close() {
 	for _, g := range gs.list() {
 		closing.Go(func() {
 			gs.awaitFetch(nil, g, handoverAtStop)
-			g.stop()
+			g.stop(nil)
 			<-g.done
 		})
 	}

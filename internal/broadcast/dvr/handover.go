@@ -34,11 +34,11 @@ func (gs *generations) applyOwner(name string) {
 		gs.arrived[name] = time.Now()
 		gs.mu.Unlock()
 		if g != nil { // left from an earlier ownership
-			g.stop()
+			g.stop(nil)
 			g.fetch.Do(func() { close(g.fetched) })
 		}
 	case g != nil && owner.Node != n.ID:
-		time.AfterFunc(handoverTimeout, g.stop)
+		time.AfterFunc(handoverTimeout, func() { g.stop(nil) })
 	}
 }
 
@@ -86,7 +86,7 @@ func (gs *generations) serveHandover(ctx context.Context, query url.Values) (any
 			return nil, err
 		}
 	}
-	g.stop()
+	g.stop(segmenter.ErrHandover)
 	<-g.done
 	g.fetch.Do(func() {
 		close(g.fetched)

@@ -33,6 +33,7 @@ type audioTrack struct {
 	first    time.Duration // the time of the publisher's first frame
 	reached  time.Duration // the end of the publisher's last frame
 	last     *input        // of that frame
+	arrived  time.Duration // likewise
 	jitter   time.Duration
 }
 
@@ -85,19 +86,19 @@ func (a *audioTrack) deliver(ctx context.Context, videoReached, now time.Duratio
 		}
 		a.timeline.place(in, &f, now)
 		a.source, a.isChosen, a.end = f.track, true, cmp.Or(a.end, f.at)
-		if a.end < a.timeline.limit && a.align(ctx, f.at, videoReached) {
+		if a.end < a.timeline.limit && a.align(ctx, f, videoReached) {
 			f.at, a.first = a.end, cmp.Or(a.first, a.end)
 			a.timeline.observe(f)
 			a.emit(ctx, f.data, duration)
-			a.reached, a.last, a.jitter = a.end, in, max(0, a.jitter-duration/100)
+			a.reached, a.last, a.arrived, a.jitter = a.end, in, f.arrived, max(0, a.jitter-duration/100)
 		}
 	}
 }
 
 // align makes the stream end where the input's next frame begins, by adding silence or by moving the
 // timeline. It returns false if other audio has taken that frame's place.
-func (a *audioTrack) align(ctx context.Context, at, videoReached time.Duration) bool {
-	in, silence := a.input, playout.Silence(a.source).Duration
+func (a *audioTrack) align(ctx context.Context, f frame, videoReached time.Duration) bool {
+	in, at, silence := a.input, f.at, playout.Silence(a.source).Duration
 	isUnbroken := a.last == in && a.reached == a.end
 	tolerance := silence / 2
 	if isUnbroken {
@@ -112,7 +113,7 @@ func (a *audioTrack) align(ctx context.Context, at, videoReached time.Duration) 
 		a.jitter = min(a.jitter+overlap-playout.MaxAudioDrift, maxJitter)
 		at += playout.MaxAudioDrift
 	case overlap <= tolerance:
-	case videoReached > a.end+shortWait/2, a.last != in && (!in.isFresh || overlap < maxOverlap):
+	case videoReached > a.end+shortWait/2, a.last != in && (!in.isFresh || overlap < maxOverlap || f.arrived <= a.arrived):
 		return false
 	}
 	if isUnbroken && a.reached == a.end || (a.end-at).Abs() > playout.MaxAudioDrift {

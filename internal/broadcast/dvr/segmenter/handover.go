@@ -1,6 +1,7 @@
 package segmenter
 
 import (
+	"errors"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/cmaf"
@@ -9,6 +10,9 @@ import (
 
 // maxDateSkew is how far in the future another node's dates may be for its generation to continue here.
 const maxDateSkew = 5 * time.Second
+
+// ErrHandover is the cause with which to cancel Run when another node has begun to read the room.
+var ErrHandover = errors.New("another node continues the generation")
 
 // Handover is the state with which another node continues a generation. Its JSON is a wire format.
 type Handover struct {
@@ -74,4 +78,16 @@ func (s *segmenter) resume(h *Handover, now time.Duration) {
 	for in := range s.all {
 		in.isFresh = false // the other node has stored the beginning
 	}
+}
+
+// leaveLastGroup removes the last pictures, between which B-frames may still be missing, and reports
+// whether it has. The next owner reads the same track, and stores them at their times.
+func (s *segmenter) leaveLastGroup() bool {
+	v := &s.video.main
+	n := len(v.frames) - v.group
+	if s.video.current == nil || s.program.Muted || v.newest.filler || n <= 0 || s.audio.end-v.previous.at > shortWait {
+		return false
+	}
+	v.frames, v.times, v.end = v.frames[:n], v.times[:n], v.previous.at+shortest
+	return true
 }

@@ -68,14 +68,14 @@ func (m *muxer) advance(overdue time.Duration) {
 		if awaitsAudio || end > overdue && slices.ContainsFunc(m.video.layers, func(l *layer) bool { return !l.isReady(end) }) {
 			return
 		}
-		m.closePiece(true)
+		m.closePiece(0)
 	}
 }
 
 // finish writes everything, up to the end of all tracks.
 func (m *muxer) finish(end time.Duration) {
 	for m.collect(end) {
-		m.closePiece(m.open.Position+m.open.Duration < end-shortWait)
+		m.closePiece(end)
 	}
 }
 
@@ -183,8 +183,8 @@ func (m *muxer) openPiece() {
 	m.open = &openPiece{Piece: p, isJoined: last.Continues}
 }
 
-// closePiece adds the other renditions to the open piece, and delivers it.
-func (m *muxer) closePiece(padAudio bool) {
+// closePiece adds the other renditions to the open piece, and delivers it. final is as for collect.
+func (m *muxer) closePiece(final time.Duration) {
 	p := m.open
 	end := p.Position + p.Duration
 	builders := []*mediaBuilder{p.video}
@@ -195,7 +195,11 @@ func (m *muxer) closePiece(padAudio bool) {
 		}
 	}
 	if m.audio.exists() {
-		builders = append(builders, m.audio.queue.take(p.Position, end, m.audio.format, padAudio))
+		audioEnd, pad := end, final == 0 || end < final-shortWait // the next owner may have the audio that is missing
+		if final > 0 && end >= final {
+			audioEnd = max(end, m.audio.queue.end)
+		}
+		builders = append(builders, m.audio.queue.take(p.Position, audioEnd, m.audio.format, pad))
 	} else {
 		m.audio.end = end // where audio that appears later begins
 	}

@@ -263,7 +263,11 @@ func (s *segmenter) finish(ctx context.Context) {
 	}
 	if s.hasBegun || s.reached() > 0 {
 		s.begin()
-		s.muxer.finish(s.alignEnds())
+		if errors.Is(context.Cause(ctx), ErrHandover) && s.leaveLastGroup() {
+			s.muxer.finish(s.video.main.end)
+		} else {
+			s.muxer.finish(s.alignEnds())
+		}
 	}
 	s.muxer.sink.Close()
 }

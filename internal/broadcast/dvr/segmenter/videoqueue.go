@@ -28,6 +28,7 @@ type videoQueue struct {
 	times   []time.Duration // their decoding times
 	bytes   int
 	reorder int // the most frames that were sent before, and are shown after, another
+	group   int // the last frame that was not reordered, and those since
 	sets    cmaf.SetFilter
 
 	// The last two frames that were not reordered, without their data.
@@ -40,8 +41,9 @@ func (q *videoQueue) push(f frame) {
 		f.at = q.interpolate(f.media)
 	} else {
 		f.at = max(f.at, q.newest.at+min(max((f.media-q.newest.media)/rushFactor, 2*minStep), 2*shortest))
-		q.previous, q.newest = q.newest, frame{at: f.at, media: f.media, filler: f.filler}
+		q.previous, q.newest, q.group = q.newest, frame{at: f.at, media: f.media, filler: f.filler}, 0
 	}
+	q.group++
 	i, _ := slices.BinarySearch(q.times, f.at-minStep+1)
 	for ; i < len(q.times) && q.times[i] < f.at+minStep; i++ {
 		f.at = q.times[i] + minStep
@@ -65,7 +67,7 @@ func (q *videoQueue) settled() int {
 	if q.newest.filler {
 		return len(q.times)
 	}
-	return len(q.times) - max(q.reorder, usualReorder)
+	return len(q.times) - max(q.reorder, usualReorder, q.group)
 }
 
 // write adds frame i to b, where it lasts until a time.

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/recording/mp4"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -220,17 +221,20 @@ func TestFailuresHaveCauses(t *testing.T) {
 		codec  string
 	}{
 		{"disk", func(c *gateway.Config) { c.RecordMinFree = 1 << 60 }, "H264"},
+		{"overloaded", func(c *gateway.Config) { c.MemoryLimit = 2 * testledger.Small }, "H264"},
 		{"hls-unavailable", func(*gateway.Config) {}, "VP8"},
 	} {
 		t.Run(c.cause, func(t *testing.T) {
 			t.Parallel()
 			sim.Run(t, func(t *testing.T) {
 				n := fixture.Start(t, fixture.WithDVR, c.option)
-				n.CreateRoom(t, "", strings.Replace(dvrRoom, "demo", "other", 1))
-				fixture.HLSPublish(t, n, "other", "", fixture.HLSAudio())
-				n.CreateRoom(t, "", dvrRoom)
+				n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
 				log := fixture.OpenStream(t, sim.Client(t), n.LocalURL()+"/v1/rooms/demo/events")
 				p := fixture.HLSPublish(t, n, "demo", "", &recordingtest.Sender{Clip: recordingtest.FakeVideo(c.codec, recordingtest.Small)})
+				if c.cause == "overloaded" {
+					defer testledger.MakeShort(t, n.Memory(), "demo").Close()
+				}
+				set(t, n, "", `{"dvr":{}}`)
 				wantState(t, log, "failing", c.cause)
 				time.Sleep(10 * time.Second)
 				if lost := fixture.HLSMetric(n.Metrics(t), `sluice_dvr_lost_seconds_total{cause="`+c.cause+`"}`); lost < 5 {

@@ -1,0 +1,158 @@
+package segmenter
+
+import (
+	"bytes"
+	"errors"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/media/playout"
+	"github.com/sluicemedia/sluice/internal/test/testledger"
+	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const incident = 10 * time.Second
+
+func stall(d time.Duration) func(time.Duration) time.Duration {
+	return func(at time.Duration) time.Duration {
+		if at < incident {
+			return at
+		}
+		return max(at, incident+d+(at-incident)/100)
+	}
+}
+
+func jump(d time.Duration) func(time.Duration) time.Duration {
+	return func(at time.Duration) time.Duration {
+		if at < incident {
+			return at
+		}
+		return at + d
+	}
+}
+
+func pause(d time.Duration) func(time.Duration) time.Duration {
+	return func(at time.Duration) time.Duration {
+		if at >= incident && at < incident+d {
+			return -1
+		}
+		return at
+	}
+}
+
+func TestLateFramesAreStored(t *testing.T) {
+	const second = time.Second
+	for name, c := range map[string]struct {
+		video, audio sender
+		from         time.Duration // after the incident, all is stored from here on
+	}{
+		"a long stall":                   {video: sender{arrival: stall(25 * second)}, audio: sender{arrival: stall(25 * second)}},
+		"a delay that stays":             {video: sender{arrival: jump(8 * second)}, audio: sender{arrival: jump(8 * second)}},
+		"a stall of the audio":           {audio: sender{arrival: stall(11 * second)}},
+		"a stall of the video":           {video: sender{arrival: stall(11 * second)}},
+		"audio that stays behind":        {audio: sender{arrival: jump(4 * second)}},
+		"audio beyond the limit":         {audio: sender{arrival: stall(20 * second)}, from: 30 * second},
+		"video beyond the limit":         {video: sender{arrival: stall(20 * second)}, from: 30 * second},
+		"a delay beyond the limit":       {video: sender{arrival: jump(50 * second)}, audio: sender{arrival: jump(50 * second)}, from: 16 * second},
+		"a still picture":                {video: sender{arrival: pause(25 * second)}, from: 35 * second},
+		"a pause of the audio":           {audio: sender{arrival: pause(25 * second)}, from: 35 * second},
+		"timestamps that jump ahead":     {video: sender{clock: jump(time.Hour)}, audio: sender{clock: jump(2 * time.Hour)}},
+		"timestamps that jump backwards": {video: sender{clock: jump(-time.Hour)}, audio: sender{clock: jump(-2 * time.Hour)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inStudio(t, func(_ *testing.T, s *studio) {
+				const length = 45 * time.Second
+				c.video.width, c.video.length, c.audio.length = 64, length, length
+				s.store(c.video, c.audio)
+				s.wantFrames(0, incident)
+				s.wantFrames(c.from, length)
+			})
+		})
+	}
+}
+
+func TestDatesFollowTheClock(t *testing.T) {
+	for _, percent := range []int64{97, 103} {
+		t.Run(strconv.FormatInt(percent, 10), func(t *testing.T) {
+			inStudio(t, func(t *testing.T, s *studio) {
+				const length = 2 * time.Minute
+				s.store(sender{width: 64, length: length, arrival: func(at time.Duration) time.Duration { return time.Duration(int64(at) * percent / 100) }})
+				last := s.pieces[len(s.pieces)-1]
+				if off := time.Since(last.Date.Add(last.Duration)); off.Abs() > time.Second || len(s.times(MainVideo)) != int(length/videoInterval) {
+					t.Errorf("got %d frames that end %v before now, want all of them up to now", len(s.times(MainVideo)), off)
+				}
+			})
+		})
+	}
+}
+
+func TestRunawayTimestampsCauseLittleFiller(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		const length = 20 * time.Second
+		s.store(sender{width: 64, length: time.Second}, sender{length: length, clock: func(at time.Duration) time.Duration { return 200 * at }})
+		if got := s.pieces[len(s.pieces)-1].Position - s.pieces[0].Position; got > maxBurst+2*length {
+			t.Errorf("got %v of media in %v", got, length)
+		}
+	})
+}
+
+func TestMuteIsBlackAtTheSameSize(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		s.senders.Go(func() {
+			for _, muted := range []bool{true, false} {
+				time.Sleep(incident + audioInterval)
+				if _, err := s.cfg.Rooms.Mute("demo", "main", sfu.Muted{Video: muted}); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		s.store(sender{width: 64, length: 3 * incident}, sender{length: 3 * incident})
+		blacks := 0
+		black, _ := playout.NewBlack(frames.Track{Codec: frames.H264, Width: 64, Height: 64}).Picture(0)
+		for _, p := range s.pieces {
+			for _, f := range p.Media[0].Frames {
+				if bytes.Equal(p.Media[0].Data[0][f.Offset:][:f.Size], black) {
+					blacks++
+				}
+			}
+		}
+		if blacks < 5 || s.times(MainVideo)[incident+time.Second] != 0 {
+			t.Errorf("got %d black keyframes, want those of 10 s and no muted frame", blacks)
+		}
+		s.wantFrames(0, incident)
+		s.wantFrames(22*time.Second, 3*incident)
+	})
+}
+
+func TestSmallerLayerStandsIn(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		s.store(sender{width: 128, rid: "h", length: 2 * incident}, sender{width: 64, rid: "l", length: 4 * incident}, sender{length: 4 * incident})
+		s.wantFrames(0, 2*incident)
+		s.wantFrames(24*time.Second, 4*incident)
+		if m := s.pieces[1].Media; len(m) != 3 || m[0].Format.Track.Width != 128 || m[1].Format.Track.Width != 64 || len(m[0].Frames) != len(m[1].Frames) {
+			t.Errorf("got %d renditions, want both layers whole and the audio", len(m))
+		}
+	})
+}
+
+func TestShortageRefusesAGeneration(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		s.send(sender{width: 64, length: incident})
+		defer s.senders.Wait()
+		defer testledger.MakeShort(t, s.cfg.Memory, "demo").Close()
+		if _, err := Run(t.Context(), s.cfg); !errors.Is(err, memory.ErrShort) {
+			t.Errorf("got %v, want %v", err, memory.ErrShort)
+		}
+	})
+}
+
+func TestIsMisdated(t *testing.T) {
+	for step, want := range map[time.Duration]bool{time.Second: false, time.Hour: true, -time.Hour: true} {
+		if now := time.Now(); isMisdated(now.Round(0).Add(-step), now) != want { // a test cannot set the clock
+			t.Errorf("a step of %v: got %t, want %t", step, !want, want)
+		}
+	}
+}
