@@ -138,9 +138,11 @@ func (d *disk) nextName() string {
 func (d *disk) write() {
 	defer close(d.syncs)
 	open := make(map[*spool.Writer]bool)
-	tick := time.NewTicker(syncInterval)
+	// A sync follows the write that is nearest to its time, which saves a wake-up and includes that write.
+	const margin = stepInterval / 2
+	tick := time.NewTicker(syncInterval + margin)
 	defer tick.Stop()
-	for {
+	for synced := time.Now(); ; {
 		select {
 		case _, ok := <-d.wake:
 			if !ok {
@@ -148,17 +150,19 @@ func (d *disk) write() {
 			}
 			d.runJobs(open)
 		case <-tick.C:
-			if len(d.syncs) > 0 {
-				continue // the disk is slow; sync these files at the next tick
-			}
-			var files []*os.File
-			for w := range open {
-				if f := w.Unsynced(); f != nil {
-					files = append(files, f)
-				}
-			}
-			d.syncs <- files
 		}
+		if time.Since(synced) < syncInterval-margin || len(d.syncs) > 0 { // a slow disk syncs these files later
+			continue
+		}
+		var files []*os.File
+		for w := range open {
+			if f := w.Unsynced(); f != nil {
+				files = append(files, f)
+			}
+		}
+		d.syncs <- files
+		synced = time.Now()
+		tick.Reset(syncInterval + margin)
 	}
 }
 
