@@ -8,11 +8,15 @@ import (
 )
 
 // A change of audio starts a new part at any picture, but a picture decodes only in the part that has
-// its keyframe. So each group of pictures (GOP) moves into one part, and the parts overlap in time.
+// its keyframe. So the new part repeats the start of that group of pictures (GOP).
 
-// maxVideoLag is how much later than its audio a part's video may begin because a GOP has moved. It is
-// below the delay from which frames.Movie.WithEarlyPictures changes a picture's time.
-const maxVideoLag = 3 * time.Second
+const (
+	// maxRepeats limits the parts that repeat one GOP, so that a publisher cannot multiply its size.
+	maxRepeats = 2
+	// minRemainder is the shortest rest of a GOP for which a part repeats it. When audio changes at a
+	// keyframe, the recorder's next write takes the few pictures before that into the new file.
+	minRemainder = 250 * time.Millisecond
+)
 
 // gopRange is the frames that a file has of one GOP.
 type gopRange struct {
@@ -23,8 +27,7 @@ type gopRange struct {
 	length time.Duration
 }
 
-// keepGOPsWhole moves video between the parts of files, so that no GOP is in more than one. It
-// returns the parts that still have frames.
+// keepGOPsWhole makes the video of each part begin with a keyframe. It returns the parts that still have frames.
 func keepGOPsWhole(files []*spool.File, parts [][]*spool.File) [][]*spool.File {
 	partOf := make(map[*spool.File]int)
 	for i, part := range parts {
@@ -55,7 +58,7 @@ func keepGOPsWhole(files []*spool.File, parts [][]*spool.File) [][]*spool.File {
 		}
 	})
 	for _, gop := range gops {
-		moveGOP(gop, parts)
+		completeGOP(gop, parts)
 	}
 	for i := range parts {
 		parts[i] = slices.DeleteFunc(parts[i], func(f *spool.File) bool { return !slices.ContainsFunc(f.Streams, hasFrames) })
@@ -83,33 +86,34 @@ func inheritSize(s, before *spool.Stream) {
 	}
 }
 
-// moveGOP moves a GOP into its first part if little of it is elsewhere, and otherwise into its last.
-func moveGOP(gop []gopRange, parts [][]*spool.File) {
-	first, last := gop[0].part, gop[len(gop)-1].part
-	var inFirst, elsewhere time.Duration
+// completeGOP repeats the start of a GOP in each later part that it reaches. Beyond the limits for that,
+// it moves the rest of the GOP into the last part that has its start.
+func completeGOP(gop []gopRange, parts [][]*spool.File) {
+	var remainder time.Duration
 	for _, r := range gop {
-		if r.part == first {
-			inFirst += r.length
-		} else {
-			elsewhere += r.length
-		}
+		remainder += r.length
 	}
-	toFirst := elsewhere <= min(inFirst, maxVideoLag)
-	var leading []*spool.File
-	for _, r := range gop {
-		moved := *r.file
+	part, repeats := gop[0].part, 0
+	for i, r := range gop {
 		switch {
-		case toFirst && r.part != first:
+		case r.part == part:
+		case repeats < maxRepeats && remainder >= minRemainder:
+			part, repeats = r.part, repeats+1
+			for _, earlier := range slices.Backward(gop[:i]) {
+				_, tail := splitStream(earlier.stream, len(earlier.stream.Frames)-earlier.count)
+				repeated := *earlier.file
+				repeated.Streams = []*spool.Stream{&tail}
+				parts[part] = slices.Insert(parts[part], 0, &repeated)
+			}
+		default:
+			repeats = maxRepeats // the ranges no longer describe their streams
 			head, tail := splitStream(r.stream, r.count)
+			moved := *r.file
 			*r.stream, moved.Streams, moved.Whole = tail, []*spool.Stream{&head}, moved.Whole || hasFrames(&tail)
-			parts[first] = append(parts[first], &moved)
-		case !toFirst && r.part != last:
-			head, tail := splitStream(r.stream, len(r.stream.Frames)-r.count)
-			*r.stream, moved.Streams = head, []*spool.Stream{&tail}
-			leading = append(leading, &moved)
+			parts[part] = append(parts[part], &moved)
 		}
+		remainder -= r.length
 	}
-	parts[last] = slices.Insert(parts[last], 0, leading...)
 }
 
 // splitStream divides a video stream before frame n. Spool files do not count the packets of
