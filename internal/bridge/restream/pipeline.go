@@ -53,7 +53,7 @@ type pipeline struct {
 
 	program             playout.Program
 	refreshed, lastLive time.Duration
-	draining            bool // the publisher has left, and its last frames are read until the next tick
+	draining            bool // a track has ended, and its last frames are read until the next tick
 
 	video    videoTrack
 	videoErr error // why the program's video cannot be sent
@@ -182,7 +182,8 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 	if err != nil {
 		return err
 	}
-	p.draining = !p.draining && p.conn != nil && next.Publication == "" && p.program.Publication != ""
+	hasEnded := func(in *input) bool { return in != nil && in.track != next.Original && !next.Offered[in.track] }
+	p.draining = !p.draining && p.conn != nil && (hasEnded(p.audio) && !p.video.lagsBehind(&p.program) || hasEnded(p.video.current))
 	if p.draining {
 		return nil
 	}
