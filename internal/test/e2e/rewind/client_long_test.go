@@ -125,7 +125,15 @@ func checkShaka(s show, stored span) {
 		player.addEventListener('error', ({detail}) => reportError(new Error('Shaka error ' + detail.code)));
 		await player.attach(q('video'));
 		await player.load(%q).catch(({code}) => { throw new Error('Shaka error ' + code); });
-	})(new shaka.Player())`, url), nil)
+	})(window.player = new shaka.Player())`, url), nil)
+	s.logPlaylistsOnFailure()
+	s.t.Cleanup(func() {
+		if s.t.Failed() {
+			var state string
+			p.Run(`JSON.stringify([q('video').currentTime, q('video').duration, q('video').paused, player.isLive(), player.getBufferedInfo(), player.getStats().stateHistory])`, &state)
+			s.t.Log("Shaka: ", state)
+		}
+	})
 	p.HearTone()
 	p.Until(`q('video').ended`)
 	frames := p.Frames()
