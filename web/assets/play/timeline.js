@@ -29,6 +29,7 @@ export class Timeline {
     this.#clip = embedded ? null : new ClipPanel(player);
     $('go-live').addEventListener('click', () => player.goLive());
     $('replay').addEventListener('click', () => this.#replay());
+    $('replay').removeAttribute('disabled'); // it can be shown before this module has loaded
     // So that the first seek does not wait for it.
     for (const type of ['pointerenter', 'focusin']) $('past').addEventListener(type, loadLibrary, { once: true });
     this.#addDatePicker();
