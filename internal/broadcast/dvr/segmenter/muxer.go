@@ -174,7 +174,7 @@ func (m *muxer) openPiece() {
 	// Dates follow the clock gradually, because the timeline follows the publisher's.
 	if behind := m.epoch.Add(p.Position + m.timeline.lag()).Sub(p.Date); behind > maxStall {
 		p.Date = p.Date.Add(behind)
-	} else if behind.Abs() > dateTolerance {
+	} else if behind.Abs() > dateTolerance && p.Position != m.offAir { // filler must not overlap the end of its span
 		p.Date = p.Date.Add(min(max(behind, -last.Duration/2), last.Duration/slewDivisor))
 	}
 	if last.Continues {

@@ -38,7 +38,7 @@ const (
 	// freshAge is the age up to which a publication is stored from its first frame.
 	freshAge = 3 * time.Second
 
-	// No track is waited for if the others hold more bytes than the allowance, taken within these bounds.
+	// maxWait ends early if the other tracks hold more bytes than the allowance, taken within these bounds.
 	minWaiting, maxWaiting = 2 << 20, 96 << 20
 	baseMemory             = 64 << 10
 

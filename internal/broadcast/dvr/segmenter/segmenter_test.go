@@ -3,6 +3,7 @@ package segmenter
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -155,4 +156,26 @@ func TestIsMisdated(t *testing.T) {
 			t.Errorf("a step of %v: got %t, want %t", step, !want, want)
 		}
 	}
+}
+
+// TestFillerFollowsTheShow ends with a burst, as an encoder does that empties its lookahead. Filler that is
+// dated before the end of its span would be in the span's playlist.
+func TestFillerFollowsTheShow(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		source := s.send(sender{width: 64, length: incident + time.Second, arrival: func(at time.Duration) time.Duration { return min(at, incident) }})
+		s.senders.Go(func() {
+			time.Sleep(incident + time.Second)
+			source.Close()
+			s.claim.Close()
+			time.Sleep(incident)
+		})
+		s.store()
+		i := slices.IndexFunc(s.pieces, func(p Piece) bool { return p.OffAir })
+		if i < 1 {
+			t.Fatalf("got the first filler in piece %d, want it after the show", i)
+		}
+		if last := s.pieces[i-1]; s.pieces[i].Date.Sub(last.Date) < last.Duration {
+			t.Errorf("got filler %v after the start of a piece of %v", s.pieces[i].Date.Sub(last.Date), last.Duration)
+		}
+	})
 }

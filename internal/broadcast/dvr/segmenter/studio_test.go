@@ -87,7 +87,7 @@ type sender struct {
 	arrival, clock func(time.Duration) time.Duration
 }
 
-func (s *studio) send(v sender) {
+func (s *studio) send(v sender) *frameio.Source {
 	name, interval := frames.Opus, audioInterval
 	if v.width > 0 {
 		name, interval = frames.H264, videoInterval
@@ -130,6 +130,7 @@ func (s *studio) send(v sender) {
 			}
 		}
 	})
+	return source
 }
 
 // store runs a segmenter until the senders have ended, and checks its pieces.

@@ -24,7 +24,8 @@ func (w *wait) update(in *input, reached time.Duration, isDue bool) bool {
 // reached returns the time of the publisher's newest frame, or 0 before the first.
 func (s *segmenter) reached() time.Duration { return max(s.video.main.reached, s.audio.reached) }
 
-// write fills the holes that are certain, and writes what is ready. With mustHurry it waits for no track.
+// write fills the holes that are certain, and writes what is ready. With mustHurry it waits only briefly for
+// a track, and drops the other layers.
 func (s *segmenter) write(ctx context.Context, now time.Duration, mustHurry bool) {
 	p, video, audio := &s.program, &s.video.main, &s.audio
 	hasVideo := len(p.Sources) > 0 || p.VideoCodec != ""
@@ -36,10 +37,7 @@ func (s *segmenter) write(ctx context.Context, now time.Duration, mustHurry bool
 	}
 	proven = max(proven, s.reached())
 	overdue := func(isAwaited bool) time.Duration {
-		switch {
-		case mustHurry:
-			return proven
-		case isAwaited:
+		if isAwaited && !mustHurry {
 			return proven - maxWait
 		}
 		return proven - shortWait
