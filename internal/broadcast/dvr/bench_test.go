@@ -72,6 +72,16 @@ func BenchmarkDays(b *testing.B) {
 					n.spans(room)
 				}
 			})
+			b.Run("cached-spans", func(b *testing.B) {
+				for b.Loop() {
+					n.spans(room)
+				}
+			})
+			b.Run("spans-of-cached-days", func(b *testing.B) {
+				for changed := room; b.Loop(); changed.Revision++ {
+					n.spans(changed)
+				}
+			})
 		})
 	}
 }

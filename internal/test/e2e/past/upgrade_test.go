@@ -55,11 +55,14 @@ func TestE2EStoredVideoLastsUntilItIsDeleted(t *testing.T) {
 	r.stopAndRemove()
 	s3.Inject(nil)
 
+	start(current).storeSpanAndStop(20_000)
 	r = start(current)
-	if got := r.playAll(); !slices.EqualFunc(got, want, slices.Equal) {
-		t.Fatalf("after the upgrade: got the frames %v, want %v", got, want)
+	all := r.playAll()
+	if len(all) != 3 || !slices.EqualFunc(all[:2], want, slices.Equal) || !slices.Contains(all[2], 20_000) {
+		t.Fatalf("after the upgrade: got the frames %v, want %v and a new span", all, want)
 	}
-	testwait.Eventually(t, "both chunks are uploaded", func() bool { return countChunkFiles() == 4 })
+	want = all
+	testwait.Eventually(t, "all chunks are uploaded", func() bool { return countChunkFiles() == 6 })
 	r.stopAndRemove(filepath.Join(data, "registry"))
 
 	r = start(current)
@@ -82,8 +85,8 @@ func TestE2EStoredVideoLastsUntilItIsDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-r.Done()
-	if countChunkFiles() != 4 {
-		t.Fatalf("got the objects %v, want both chunks at the kill", s3.Objects())
+	if countChunkFiles() != 6 {
+		t.Fatalf("got the objects %v, want all chunks at the kill", s3.Objects())
 	}
 	s3.Inject(nil)
 	start(current)
