@@ -78,7 +78,7 @@ func (a *audioTrack) deliver(ctx context.Context, videoReached, now time.Duratio
 		return
 	}
 	defer in.clearBatch()
-	a.timeline.lead(in, true)
+	a.timeline.leadWithAudio(in)
 	for _, f := range in.batch {
 		duration := f.track.Duration(f.data)
 		if duration <= 0 || duration > maxAudioFrame || f.track != a.source && !a.choose(ctx, f.track) {
@@ -100,6 +100,8 @@ func (a *audioTrack) deliver(ctx context.Context, videoReached, now time.Duratio
 func (a *audioTrack) align(ctx context.Context, f frame, videoReached time.Duration) bool {
 	in, at, silence := a.input, f.at, playout.Silence(a.source).Duration
 	isUnbroken := a.last == in && a.reached == a.end
+	// A publisher that moves to another node sends some audio twice. One that reconnects may begin with a burst.
+	isTakeover := f.arrived <= a.arrived || a.end-at < maxOverlap && f.arrived-a.arrived < maxOverlap/2
 	tolerance := silence / 2
 	if isUnbroken {
 		tolerance = max(tolerance, playout.MaxAudioDrift)
@@ -113,7 +115,7 @@ func (a *audioTrack) align(ctx context.Context, f frame, videoReached time.Durat
 		a.jitter = min(a.jitter+overlap-playout.MaxAudioDrift, maxJitter)
 		at += playout.MaxAudioDrift
 	case overlap <= tolerance:
-	case videoReached > a.end+shortWait/2, a.last != in && (!in.isFresh || overlap < maxOverlap || f.arrived <= a.arrived):
+	case videoReached > a.end+shortWait/2, a.last != in && (!in.isFresh || isTakeover):
 		return false
 	}
 	if isUnbroken && a.reached == a.end || (a.end-at).Abs() > playout.MaxAudioDrift {

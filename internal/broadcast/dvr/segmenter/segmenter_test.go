@@ -17,12 +17,14 @@ import (
 
 const incident = 10 * time.Second
 
-func stall(d time.Duration) func(time.Duration) time.Duration {
+func stall(d time.Duration) func(time.Duration) time.Duration { return catchUp(d, 100) }
+
+func catchUp(d time.Duration, speed int) func(time.Duration) time.Duration {
 	return func(at time.Duration) time.Duration {
 		if at < incident {
 			return at
 		}
-		return max(at, incident+d+(at-incident)/100)
+		return max(at, incident+d+(at-incident)/time.Duration(speed))
 	}
 }
 
@@ -53,6 +55,7 @@ func TestLateFramesAreStored(t *testing.T) {
 		"a long stall":                   {video: sender{arrival: stall(25 * second)}, audio: sender{arrival: stall(25 * second)}},
 		"a delay that stays":             {video: sender{arrival: jump(8 * second)}, audio: sender{arrival: jump(8 * second)}},
 		"a stall of the audio":           {audio: sender{arrival: stall(11 * second)}},
+		"audio that catches up slowly":   {audio: sender{arrival: catchUp(11*second, 2)}},
 		"a stall of the video":           {video: sender{arrival: stall(11 * second)}},
 		"audio that stays behind":        {audio: sender{arrival: jump(4 * second)}},
 		"audio beyond the limit":         {audio: sender{arrival: stall(20 * second)}, from: 30 * second},
@@ -162,9 +165,9 @@ func TestIsMisdated(t *testing.T) {
 // dated before the end of its span would be in the span's playlist.
 func TestFillerFollowsTheShow(t *testing.T) {
 	inStudio(t, func(t *testing.T, s *studio) {
-		source := s.send(sender{width: 64, length: incident + time.Second, arrival: func(at time.Duration) time.Duration { return min(at, incident) }})
+		source := s.send(sender{width: 64, length: 9 * time.Second, arrival: func(at time.Duration) time.Duration { return min(at, 8*time.Second) }})
 		s.senders.Go(func() {
-			time.Sleep(incident + time.Second)
+			time.Sleep(9 * time.Second)
 			source.Close()
 			s.claim.Close()
 			time.Sleep(incident)

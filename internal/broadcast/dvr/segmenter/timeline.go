@@ -1,7 +1,6 @@
 package segmenter
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/playout"
@@ -12,11 +11,12 @@ const (
 	timelineStart = 100 * time.Second
 
 	// A track follows the leader once they differ by syncTolerance, by up to 1/slewDivisor of its
-	// progress. It takes a difference above maxSlew at once, if that has lasted for stepAfter.
+	// progress. It takes a difference above maxSlew at once, unless that falls by minCatchUp within stepAfter.
 	syncTolerance = 4 * time.Millisecond
 	slewDivisor   = 10
 	maxSlew       = time.Second
-	stepAfter     = 3 * time.Second
+	stepAfter     = 1500 * time.Millisecond
+	minCatchUp    = 100 * time.Millisecond
 
 	// A step of a track's timestamps is a jump if it leads maxEarly beyond the present.
 	maxEarly = 5 * time.Second
@@ -38,6 +38,7 @@ type trackClock struct {
 	reordered int           // the frames since then
 	slewing   bool
 	apart     time.Duration // since when it has been more than maxSlew from the leader; 0 if it is not
+	distance  time.Duration // at that time
 }
 
 // end returns the time of the newest frame.
@@ -74,12 +75,18 @@ func (t *timeline) advance(now time.Duration) {
 	}
 }
 
-// lead makes an input the leader. One that has paused is first aligned with the last leader.
-func (t *timeline) lead(in *input, hasPaused bool) {
-	if c := &in.clock; t.leader != in && hasPaused && (c.zero+t.shift-c.offset).Abs() > playout.MaxAudioDrift {
-		c.offset = c.zero + t.shift
+// leadWithAudio makes an input of audio the leader. After a pause it is first aligned with the last
+// leader. If it is far from that, it follows until that has been resolved.
+func (t *timeline) leadWithAudio(in *input) {
+	c := &in.clock
+	switch difference := c.zero + t.shift - c.offset; {
+	case t.leader == in || !c.started:
+	case difference.Abs() > maxSlew:
+		return
+	case difference.Abs() > playout.MaxAudioDrift:
+		c.offset += difference
 	}
-	t.leader = in
+	t.leader, c.apart = in, 0
 }
 
 // move delays the following frames of an input.
@@ -116,8 +123,9 @@ func (t *timeline) place(in *input, f *frame, now time.Duration) {
 func (c *trackClock) follow(target, step, now time.Duration) {
 	difference, most := target-c.offset, max(step, 0)/slewDivisor
 	if difference.Abs() > maxSlew { // the SFU may have seen the end of a stall in only one track
-		c.apart = cmp.Or(c.apart, now)
-		if now-c.apart >= stepAfter {
+		if c.apart == 0 || c.distance-difference.Abs() > minCatchUp {
+			c.apart, c.distance = now, difference.Abs()
+		} else if now-c.apart >= stepAfter {
 			c.offset = target
 		}
 		return

@@ -110,7 +110,7 @@ func (v *videoFeed) all(yield func(*input) bool) {
 func (v *videoFeed) deliver(audio *input, now time.Duration) {
 	in := cmp.Or(v.current, v.target)
 	if in != nil && len(in.batch) > 0 && (audio == nil || !audio.clock.started || v.main.reached-audio.clock.end() > shortWait) {
-		v.timeline.lead(in, false)
+		v.timeline.leader = in
 	}
 	for in := range v.all {
 		for i := range in.batch {

@@ -16,32 +16,26 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
-	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-const (
-	showSeconds = 8
-	// The show has no marks during its first seconds. ffmpeg begins with a burst, and the node
-	// rushes the video and drops some audio when it corrects its clocks for that.
-	unmarkedSeconds = 3
-)
+const showSeconds = 8
 
 // encodeShow returns a file of H264 with B-frames and AAC, whose picture grows halfway through. It
-// has a flash and a beep in the middle of each later second, and fills more than a chunk of 1 MiB.
+// has a flash and a beep in the middle of each second, and fills more than a chunk of 1 MiB.
 func encodeShow(t *testing.T) (file string) {
 	t.Helper()
 	dir, list := t.TempDir(), ""
-	for i, size := range []string{"256x144", "320x180"} {
+	for _, size := range []string{"256x144", "320x180"} {
 		half := filepath.Join(dir, size+".mp4")
-		flash := fmt.Sprintf("drawbox=c=white:t=fill:enable='between(mod(n,30),15,17)*gte(t,%d)'", unmarkedSeconds-i*showSeconds/2)
+		const flash = "drawbox=c=white:t=fill:enable='between(mod(n,30),15,17)'"
 		harness.FFmpeg(t, "-f", "lavfi", "-i", "testsrc2=r=30:s="+size+","+flash+",noise=alls=20:allf=t",
 			"-t", fmt.Sprint(showSeconds/2), "-c:v", "libx264", "-preset", "ultrafast", "-bf", "2", "-g", "30", "-b:v", "2500k", half)
 		list += "file " + half + "\n"
 	}
 	file = filepath.Join(dir, "show.flv")
 	harness.FFmpeg(t, "-f", "concat", "-safe", "0", "-i", harness.WriteFileIn(t, dir, "halves.txt", []byte(list)),
-		"-f", "lavfi", "-i", fmt.Sprintf("aevalsrc='0.8*sin(2*PI*1000*t)*between(mod(t,1),0.5,0.6)*gte(t,%d)':s=48000:d=%d", unmarkedSeconds, showSeconds),
+		"-f", "lavfi", "-i", fmt.Sprintf("aevalsrc='0.8*sin(2*PI*1000*t)*between(mod(t,1),0.5,0.6)':s=48000:d=%d", showSeconds),
 		"-c:v", "copy", "-ac", "2", "-c:a", "aac", "-aac_coder", "fast", file)
 	return file
 }
@@ -84,11 +78,10 @@ func wantPictures(t *testing.T, what string, got, want []string) {
 func TestE2EEncoderPast(t *testing.T) {
 	ffmpegs, show := gatewaytest.FFmpegs(t), encodeShow(t)
 	r := startRoom(t, withDVR, "--ffmpeg", ffmpegs[0], "--rtmp", "127.0.0.1:0", "--dvr-size", "16MiB")
-	machine := realtime.Watch(t)
 	for range 2 {
 		harness.FFmpeg(t, "-re", "-i", show, "-c", "copy", "-f", "flv", r.URLs["rtmp"])
 	}
-	r.awaitStored(time.Now().Add(-time.Second), time.Second)
+	r.awaitStored(time.Time{}, (2*showSeconds-2)*time.Second) // ffmpeg sends each beginning in a burst
 	harness.Request(t, http.StatusNoContent, "POST", r.URL+"/v1/rooms/demo/end", "")
 	gatewaytest.Eventually(t, "the span has ended", func() bool { return !r.spans()[0].Open })
 	spans := r.spans()
@@ -102,19 +95,11 @@ func TestE2EEncoderPast(t *testing.T) {
 	}
 
 	clip := r.clip(spans[0].Query())
-	// The past begins at the keyframe that the node has cached when its packager is ready.
-	first := slices.Index(decodePictures(t, ffmpegs[0], show), decodePictures(t, ffmpegs[0], clip)[0])
-	if first < 0 {
-		t.Fatal("the clip begins with a picture that was not sent")
-	} else if first >= showSeconds/2*30 {
-		machine.Fatalf("the past begins with picture %d, want one before the resize", first)
-	}
-	t.Log("the past begins with picture", first)
 	for _, ffmpeg := range ffmpegs {
-		want := slices.Repeat(decodePictures(t, ffmpeg, show), 2)[first:]
+		want := slices.Repeat(decodePictures(t, ffmpeg, show), 2)
 		wantPictures(t, ffmpeg+" with the playlist", decodePictures(t, ffmpeg, r.URLs["dvr"]), want)
 		wantPictures(t, ffmpeg+" with the clip", decodePictures(t, ffmpeg, clip), want)
 	}
 	input := recordingtest.Offsets(t, show)
-	wantLipSync(t, clip, input[len(input)/2], 2*(showSeconds-unmarkedSeconds)-1) // the past may begin in the second of the first beep
+	wantLipSync(t, clip, input[len(input)/2], 2*showSeconds)
 }
