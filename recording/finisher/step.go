@@ -121,7 +121,7 @@ func (s *segment) findSteps() (steps []step) {
 			continue
 		}
 		if size.Abs() >= minStep && reaches(jump, size/2) && reaches(s.delay(i)-before, size/2) &&
-			size.Abs() > s.reorderingChange(from, i, to) {
+			!s.isReordering(from, i, to, size) {
 			steps, since = append(steps, step{sample: i, at: s.arrivals[i], size: size}), i
 		}
 	}
@@ -132,21 +132,21 @@ func (s *segment) findSteps() (steps []step) {
 	return steps
 }
 
-// reorderingChange returns how far B-frames alone may change the least delay from samples[from:at] to
-// samples[at:to]. At a variable frame rate, the frames that precede them arrive early by varying times.
-func (s *segment) reorderingChange(from, at, to int) time.Duration {
-	var least, most time.Duration = math.MaxInt64, 0
-	for i := max(1, from); i < min(to, len(s.samples)-1); i++ {
-		lead := s.samples[i].Time - s.samples[i-1].Time
-		if lead <= 0 || s.samples[i+1].Time >= s.samples[i].Time {
-			continue
+// isReordering reports whether B-frames explain a change of the least delay from samples[from:at] to
+// samples[at:to]. At a variable frame rate, the frames that precede them arrive early by varying
+// times. A step of the clock also changes the delay of the B-frames themselves.
+func (s *segment) isReordering(from, at, to int, change time.Duration) bool {
+	var before, after []int
+	for i := max(1, from); i < to; i++ {
+		switch {
+		case s.samples[i].Time >= s.samples[i-1].Time:
+		case i < at:
+			before = append(before, i)
+		default:
+			after = append(after, i)
 		}
-		if i == at { // leave out the step itself
-			lead -= max(0, s.advanceAt(i)-s.spacing)
-		}
-		least, most = min(least, lead), max(most, lead)
 	}
-	return max(0, most-least)
+	return len(before) > 0 && len(after) > 0 && !reaches(median(after, s.delay)-median(before, s.delay), change/2)
 }
 
 // advanceAt returns the time from the samples before i to the others. It is negative among B-frames,
