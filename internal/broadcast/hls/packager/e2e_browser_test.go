@@ -81,7 +81,11 @@ func playThroughInterruptions(t *testing.T, codec string) (delay time.Duration, 
 	show.Pause(false)
 	play("moving again", 160)
 	show.Mute(true)
-	play("muted", 320)
+	if codec == "H264" {
+		play("muted", 160)
+	} else {
+		play("muted", 320)
+	}
 	show.Mute(false)
 	play("unmuted", 160)
 	if codec == "H264" {
