@@ -36,7 +36,7 @@ func targetFor(entries []entry, isComplete bool) (target time.Duration) {
 	for i, s := range segmentsOf(entries, maxTarget, true) {
 		duration, isOpen := s.duration().Round(time.Second), !isComplete && s[len(s)-1] == entries[len(entries)-1] && s[len(s)-1].Continues
 		switch {
-		case len(s) == 1 || duration <= target:
+		case len(s) == 1 && duration <= seconds(s[0].index.Target) || duration <= target:
 		case !isOpen:
 			target = max(duration, segmenter.TargetDuration)
 		case i > 0: // its length is unknown; the first is listed in pieces, or the playlist would be empty

@@ -115,7 +115,8 @@ func (s *inputs) read(in *input) {
 		}
 	}
 	now := time.Now()
-	if moment, _, ok := in.track.Moment(now); ok && in.described != nil {
+	if moment, reported, ok := in.track.Moment(now); ok && in.described != nil {
+		in.clock.isReported, in.clock.wasReported = reported, in.clock.wasReported || reported
 		// The estimate before this one tells how often the timestamps have wrapped in a long mute.
 		expected := in.ticks
 		if len(in.batch) == 0 {

@@ -11,6 +11,8 @@ import (
 const (
 	// maxFrameDuration is the longest hole that needs no filler, because the frame before it lasts so long.
 	maxFrameDuration = TargetDuration + fillerInterval
+	// maxDependentDuration applies instead where filler would cost frames or their order.
+	maxDependentDuration = 14 * time.Second
 	// minBlack is the shortest mute or absence that is shown as black.
 	minBlack       = 250 * time.Millisecond
 	fillerInterval = 125 * time.Millisecond
@@ -24,7 +26,7 @@ type mainVideo struct {
 	videoQueue
 	like     frames.Track  // the last picture, or what is expected; its Codec is "" without video
 	end      time.Duration // of the last frame or filler; 0 before the muxer has begun
-	reached  time.Duration // the time of the publisher's newest frame
+	reached  time.Duration // the decoding time of the publisher's last frame
 	isBlank  bool          // since that frame, the video has been muted or absent
 	needsKey bool
 
@@ -40,8 +42,9 @@ type mainVideo struct {
 
 func (v *mainVideo) exists() bool { return v.like.Codec != "" }
 
-// add takes the publisher's next frame, after the filler for any hole that it proves.
-func (v *mainVideo) add(f frame) {
+// add takes the publisher's next frame, after the filler for any hole that it proves. It
+// returns false if filler has made the frame undecodable.
+func (v *mainVideo) add(f frame) bool {
 	switch hole := f.at - v.end; {
 	case v.needsKey && !f.key, v.end == 0:
 	case v.newest.at == 0 && hole > minBlack:
@@ -50,12 +53,12 @@ func (v *mainVideo) add(f frame) {
 		for i := range v.frames {
 			v.frames[i].unlisted = true
 		}
-	case v.newest.at > 0 && f.at-v.newest.at > maxFrameDuration, hole > minBlack && (v.newest.filler || v.isBlank && f.key):
+	case v.newest.at > 0 && f.at-v.newest.at > v.maxHoleBefore(f), hole > minBlack && (v.newest.filler || v.isBlank && f.key):
 		v.fill(f.at - fillerInterval)
 	}
 	v.needsKey = v.needsKey && !f.key
 	if v.needsKey {
-		return
+		return false
 	}
 	if v.newest.at == 0 {
 		f.at = max(f.at, v.end)
@@ -69,7 +72,17 @@ func (v *mainVideo) add(f frame) {
 	if n := len(v.times); n > 1 {
 		interval = v.times[n-1] - v.times[n-2]
 	}
-	v.reached, v.end, v.isBlank, v.black = v.newest.at, (v.newest.at + min(interval, fillerInterval)).Round(time.Microsecond), false, nil
+	v.reached = max(v.reached+1, v.times[max(0, len(v.times)-1-v.reorder)])
+	v.end, v.isBlank, v.black = (v.newest.at + min(interval, fillerInterval)).Round(time.Microsecond), false, nil
+	return true
+}
+
+// maxHoleBefore returns the longest time from the newest frame to f that gets no filler.
+func (v *mainVideo) maxHoleBefore(f frame) time.Duration {
+	if !f.key && (v.reorder > 0 || v.like.Codec != frames.H264) {
+		return maxDependentDuration
+	}
+	return maxFrameDuration
 }
 
 // fill covers the time up to until with black, or with the last picture if the video has only paused.

@@ -10,7 +10,7 @@ import (
 
 const (
 	// A piece ends before a keyframe if another GOP would take it beyond longestPiece, and otherwise
-	// before the first later frame that is shown after all earlier ones. It never exceeds forcedCut,
+	// before the first later frame that is shown after all earlier ones. Only a single frame exceeds forcedCut,
 	// which rounds to the target duration.
 	longestPiece = TargetDuration + 100*time.Millisecond
 	forcedCut    = TargetDuration + 450*time.Millisecond

@@ -7,7 +7,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/cmaf"
 )
 
-// TargetDuration is the longest duration of a piece, rounded to a second.
+// TargetDuration is the longest duration of a piece, rounded to a second. A piece of one
+// picture may last up to 15 s.
 const TargetDuration = 6 * time.Second
 
 // MaxSegment is the longest time from the start of a segment to that of its last piece.

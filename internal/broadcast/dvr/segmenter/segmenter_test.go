@@ -182,3 +182,23 @@ func TestFillerFollowsTheShow(t *testing.T) {
 		}
 	})
 }
+
+// TestStillBetweenBFrames sends the picture after a still before it, because a B-frame refers to it.
+func TestStillBetweenBFrames(t *testing.T) {
+	for _, still := range []time.Duration{4 * time.Second, 12 * time.Second} {
+		t.Run(still.String(), func(t *testing.T) {
+			inStudio(t, func(t *testing.T, s *studio) {
+				const length = 16 * time.Second
+				s.longest = still
+				s.store(sender{width: 64, length: length, reorders: true, capture: jump(still), arrival: jump(still)}, sender{length: length + still})
+				s.wantFrames(0, incident)
+				s.wantFrames(incident+still, length+still)
+				for _, p := range s.pieces {
+					if off := p.Date.Sub(s.epoch) - (p.Position - s.pieces[0].Position); off.Abs() > 2*videoInterval {
+						t.Errorf("got piece %d dated %v off", p.Number, off)
+					}
+				}
+			})
+		})
+	}
+}

@@ -38,7 +38,8 @@ type studio struct {
 	claim   *sfu.Claim
 	epoch   time.Time
 	senders sync.WaitGroup
-	pieces  []Piece // each Media has all its data in one slice
+	pieces  []Piece       // each Media has all its data in one slice
+	longest time.Duration // of the frames, if that exceeds the target duration
 	begun   []byte
 }
 
@@ -80,11 +81,12 @@ func (s *studio) Add(p Piece) {
 
 // sender describes a track whose frames carry the time of their capture.
 type sender struct {
-	width  int // 0 for audio
-	rid    string
-	length time.Duration
-	// These map the time of a capture. Each may be nil, and a negative arrival omits the frame.
-	arrival, clock func(time.Duration) time.Duration
+	width    int // 0 for audio
+	rid      string
+	length   time.Duration
+	reorders bool // each odd picture but the last of a GOP is sent after the next one
+	// These map a frame's time at a steady rate. Each may be nil, and a negative arrival omits the frame.
+	capture, arrival, clock func(time.Duration) time.Duration
 }
 
 func (s *studio) send(v sender) *frameio.Source {
@@ -114,19 +116,27 @@ func (s *studio) send(v sender) *frameio.Source {
 				continue
 			}
 			time.Sleep(time.Until(s.epoch.Add(apply(v.arrival, at))))
-			data, timestamp := fmt.Appendf([]byte{0xfc}, "<%d>", at), uint32(rtptime.Ticks(apply(v.clock, at), int64(codec.ClockRate)))
+			shown := at
+			if v.reorders && n%16 != 0 && n%16 != 15 {
+				shown += [2]time.Duration{-interval, interval}[n%2]
+			}
+			shown = apply(v.capture, shown)
+			stamp := func(at time.Duration) uint32 {
+				return uint32(rtptime.Ticks(apply(v.clock, at), int64(codec.ClockRate)))
+			}
+			data := fmt.Appendf([]byte{0xfc}, "<%d>", shown)
 			if v.width > 0 {
 				const sliceUnit = 1
 				picture, _ := pictures.Picture(n)
 				data[0] = sliceUnit
 				data = nalu.Append(slices.Clone(picture), data)
 			}
-			if err := source.WriteFrame(timestamp, data); err != nil {
+			if err := source.WriteFrame(stamp(shown), data); err != nil {
 				s.t.Error(err)
 			}
-			if at%time.Second == 0 {
+			if captured := apply(v.capture, at); captured%time.Second == 0 {
 				source.Drain(s.t.Context())
-				track.SenderReport(uint64(1+at/time.Second)<<32, timestamp, time.Now())
+				track.SenderReport(uint64(1+captured/time.Second)<<32, stamp(captured), time.Now())
 			}
 		}
 	})
@@ -151,7 +161,7 @@ func (s *studio) store(senders ...sender) {
 	ends := map[string]uint64{}
 	for i, p := range s.pieces {
 		before := s.pieces[max(i-1, 0)]
-		if p.Number != i || p.Duration <= 0 || p.Duration.Round(time.Second) > TargetDuration || i > 0 && (p.Position != before.Position+before.Duration || !p.Date.After(before.Date)) {
+		if p.Number != i || p.Duration <= 0 || p.Duration.Round(time.Second) > max(TargetDuration, s.longest) || i > 0 && (p.Position != before.Position+before.Duration || !p.Date.After(before.Date)) {
 			s.t.Errorf("got piece %d at %v for %v, after one at %v for %v", p.Number, p.Position, p.Duration, before.Position, before.Duration)
 		}
 		for _, m := range p.Media {

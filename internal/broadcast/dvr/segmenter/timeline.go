@@ -18,7 +18,7 @@ const (
 	stepAfter     = 1500 * time.Millisecond
 	minCatchUp    = 100 * time.Millisecond
 
-	// A step of a track's timestamps is a jump if it leads maxEarly beyond the present.
+	// A step of a track's timestamps is a jump if it exceeds maxEarly and leads beyond the present.
 	maxEarly = 5 * time.Second
 	// maxBurst is how far media may run ahead at once. Beyond that it may be half as fast again as
 	// real time, which limits the filler that a publisher can cause.
@@ -31,18 +31,30 @@ const (
 // trackClock maps a track's own times to the timeline.
 type trackClock struct {
 	zero time.Duration // when the track's time was 0, as the SFU now estimates it
+	// Whether that comes from sender reports. The SFU falls back to arrivals for a moment after a large step.
+	isReported, wasReported bool
 
-	started   bool
-	offset    time.Duration // from the track's time to the timeline
-	newest    time.Duration // by the track's clock
-	reordered int           // the frames since then
-	slewing   bool
-	apart     time.Duration // since when it has been more than maxSlew from the leader; 0 if it is not
-	distance  time.Duration // at that time
+	started    bool
+	offset     time.Duration // from the track's time to the timeline
+	newest     time.Duration // by the track's clock
+	reordered  int           // the frames since then
+	hasBFrames bool
+	slewing    bool
+	apart      time.Duration // since when it has been more than maxSlew from the leader; 0 if it is not
+	distance   time.Duration // at that time
 }
 
 // end returns the time of the newest frame.
 func (c *trackClock) end() time.Duration { return c.newest + c.offset }
+
+// maxLead returns how far ahead of the present a frame may be. One to which B-frames refer is sent
+// before them, however long they are shown.
+func (c *trackClock) maxLead() time.Duration {
+	if c.hasBFrames {
+		return maxStall
+	}
+	return maxEarly
+}
 
 // timeline follows the timestamps of one track, the leader, however late its frames arrive. The
 // SFU's estimates move after a stall, so they only say how the other tracks relate to the leader.
@@ -106,12 +118,12 @@ func (t *timeline) place(in *input, f *frame, now time.Duration) {
 		c.started = true
 		c.offset = min(max(c.zero+t.shift, byArrival-maxBurst), byArrival+maxBurst)
 	case step < 0 && !f.key && c.reordered < maxReorder && step > -maxBurst:
-		c.reordered++
+		c.reordered, c.hasBFrames = c.reordered+1, true
 		f.at, f.reordered = f.media+c.offset, true
 		return
-	case step < -maxSlew, step > maxEarly && c.offset-byArrival > maxEarly:
+	case step < -maxSlew, step > maxEarly && c.offset-byArrival > c.maxLead():
 		c.offset = byArrival
-	case in != t.leader:
+	case in != t.leader && (c.isReported || !c.wasReported):
 		c.follow(c.zero+t.shift, step, now)
 	}
 	t.move(in, min(0, t.limit-f.media-c.offset))
@@ -137,7 +149,7 @@ func (c *trackClock) follow(target, step, now time.Duration) {
 	}
 }
 
-// observe measures the delay of a frame that is stored.
+// observe measures the delay of a frame that is stored, by its decoding time.
 func (t *timeline) observe(f frame) {
 	lag := f.arrived - f.at
 	switch {

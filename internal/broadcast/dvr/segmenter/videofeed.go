@@ -144,8 +144,10 @@ func (v *videoFeed) deliver(audio *input, now time.Duration) {
 
 func (v *videoFeed) addToMain(batch []frame) {
 	for _, f := range batch {
-		v.timeline.observe(f)
-		v.main.add(f)
+		if v.main.add(f) && v.timeline.leader == v.current {
+			f.at = min(f.at, v.main.reached)
+			v.timeline.observe(f)
+		}
 	}
 }
 

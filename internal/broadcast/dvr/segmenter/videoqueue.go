@@ -37,7 +37,10 @@ type videoQueue struct {
 
 // push adds the next frame in decoding order.
 func (q *videoQueue) push(f frame) {
-	if f.reordered && !q.previous.filler && !q.newest.filler && f.media < q.newest.media {
+	if f.filler {
+		f.media = q.newest.media // so that the B-frames of the next picture follow it in order
+	}
+	if f.reordered && !q.newest.filler && f.media < q.newest.media {
 		f.at = q.interpolate(f.media)
 	} else {
 		f.at = max(f.at, q.newest.at+min(max((f.media-q.newest.media)/rushFactor, 2*minStep), 2*shortest))
