@@ -75,7 +75,7 @@ func (s *sender) deliver(packets ...*egress.Packet) (ready []Frame) {
 }
 
 func (s *sender) ready() (all []Frame) {
-	for f, ok := s.Poll(); ok; f, ok = s.next() {
+	for f, ok := s.Poll(); ok; f, ok = s.Poll() {
 		all = append(all, f)
 	}
 	return all

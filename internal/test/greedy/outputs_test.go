@@ -33,7 +33,7 @@ var (
 	noOutput     = output{name: "no output"}
 	hls          = output{name: "HLS", settings: `,"hls":true`, attach: playHLS, outlivesPublisher: true}
 	recording    = output{name: "recording", settings: `,"record":"auto"`, attach: awaitRecording, outlivesPublisher: true}
-	past         = output{name: "past", settings: `,"hls":true,"dvr":{}`, attach: awaitPackager, read: readPast, outlivesPublisher: true}
+	past         = output{name: "past", settings: `,"hls":true,"dvr":{}`, attach: awaitStoring, read: readPast, outlivesPublisher: true}
 	destinations = output{name: "destinations", attach: addDestinations, outlivesPublisher: true}
 	rtspPlayers  = output{name: "RTSP players", attach: playRTSP}
 	rungs        = output{name: "rungs", attach: watchRungs, needsFFmpeg: true}
@@ -56,6 +56,8 @@ func (c *caller) awaitMetric(name string, labels ...string) {
 }
 
 func awaitRecording(c *caller) { c.awaitMetric("sluice_recordings", `state="recording"`) }
+
+func awaitStoring(c *caller) { c.awaitMetric("sluice_dvr_bytes") }
 
 func awaitPackager(c *caller) { c.awaitMetric("sluice_hls_packagers") }
 

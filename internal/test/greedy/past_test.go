@@ -82,7 +82,7 @@ func readPast(c *caller) {
 	for deadline := time.Now().Add(testwait.HangGuard); !isStored(); time.Sleep(200 * time.Millisecond) {
 		spans = c.storedSpans()
 		if !isStored() && time.Now().After(deadline) {
-			c.node.metrics(c.t).log(c.t, "sluice_dvr", "sluice_hls_packagers")
+			c.node.metrics(c.t).log(c.t, "sluice_dvr")
 			c.t.Fatalf("got %+v, want a span up to %v", spans, grown)
 		}
 	}
