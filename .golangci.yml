@@ -107,7 +107,7 @@ linters:
       - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/transcode/|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
-      - source: sim\.Run(At)?\(
+      - source: (sim\.Run(At)?|inStudio)\(
         linters: [thelper]
       - path: ^(recording|internal/base/atomicfile|internal/base/dirlock)/
         # The node generates these file names or gets them from the operator.

@@ -77,8 +77,11 @@ func (c *caller) storedSpans() (list []storedSpan) {
 func readPast(c *caller) {
 	var spans []storedSpan
 	grown := time.Now()
-	// A span ends early if the node ends its publisher for lack of memory.
-	isStored := func() bool { return len(spans) > 0 && (!spans[0].Open || spans[0].To.After(grown)) }
+	// A span stops growing if the node ends its publisher for lack of memory.
+	isStored := func() bool {
+		return len(spans) > 0 && (!spans[0].Open || spans[0].To.After(grown) ||
+			strings.Contains(c.owner.do(c.ctx, "GET", "/v1/rooms/"+spans[0].room+"/sessions", "").body, `"items":[]`))
+	}
 	for deadline := time.Now().Add(testwait.HangGuard); !isStored(); time.Sleep(200 * time.Millisecond) {
 		spans = c.storedSpans()
 		if !isStored() && time.Now().After(deadline) {

@@ -152,5 +152,6 @@ func (in *input) requestKeyframe(now time.Duration) {
 func (in *input) close() {
 	if in != nil {
 		in.reader.Close()
+		*in = input{clock: in.clock} // it may remain the leader, and must not keep its track's packets in memory
 	}
 }

@@ -36,7 +36,7 @@ type desktopPlayer struct {
 
 func (s show) startDesktopPlayer(name, path string) *desktopPlayer {
 	s.t.Helper()
-	dir, err := os.MkdirTemp("", name) //nolint:usetesting // another user cannot reach t.TempDir
+	dir, err := os.MkdirTemp("", name) // another user cannot reach t.TempDir
 	if err == nil {
 		err = os.Chmod(dir, 0o777)
 	}
