@@ -146,6 +146,8 @@ type TrackOffer struct {
 	Layer   LayerInfo
 	Derived bool // see TrackConfig
 	BFrames bool // the track reorders frames
+
+	Continuous bool // see TrackConfig
 }
 
 // Offer describes the track.
@@ -155,7 +157,7 @@ func (t *Track) Offer() TrackOffer {
 	defer r.mu.Unlock()
 	return TrackOffer{
 		Kind: t.cfg.Kind, SSRC: t.cfg.SSRC, Codec: t.actualCodec(), Layer: t.layerInfo(time.Now()),
-		Derived: t.cfg.Derived, BFrames: t.reorders.Load(),
+		Derived: t.cfg.Derived, BFrames: t.reorders.Load(), Continuous: t.cfg.Continuous,
 	}
 }
 

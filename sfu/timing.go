@@ -68,11 +68,12 @@ func (l clockMapping) timestampAt(at time.Duration, rate float64) uint32 {
 	return l.rtp + uint32(int64(math.Round((at-l.at).Seconds()*rate)))
 }
 
-// trackTiming is the timing of one track. All fields but the first two are guarded by
+// trackTiming is the timing of one track. All fields but the first three are guarded by
 // claim.mu.
 type trackTiming struct {
-	claim *claimTiming
-	rate  float64 // RTP clock, Hz
+	claim      *claimTiming
+	rate       float64 // RTP clock, Hz
+	continuous bool    // see TrackConfig
 
 	// A derived track does not count in synced. It reads the clock of source, if that is
 	// not nil, unless another node reports its clock.
@@ -146,7 +147,7 @@ func (t *trackTiming) arrived(timestamp uint32, now time.Time) {
 		t.arrival.at += time.Duration(float64(at-t.moved) * driftRate)
 	}
 	t.moved = at
-	if t.reported && abs(ahead) > maxReportError { // the timestamps were reset
+	if t.reported && !t.continuous && abs(ahead) > maxReportError { // the timestamps were reset
 		t.reported, t.claim.late = false, reportSample{}
 		t.claim.retarget(at)
 	}
@@ -165,7 +166,7 @@ func (t *trackTiming) senderReport(ntp uint64, timestamp uint32, arrived time.Ti
 	}
 	switch deviation := abs(t.ticks(int32(timestamp - t.arrival.timestampAt(at, t.rate)))); {
 	case !t.received:
-	case deviation > maxReportError:
+	case deviation > maxReportError && !t.continuous:
 		return
 	case deviation > maxSlew && at-t.moved > staleArrival:
 		t.arrival, t.moved = clockMapping{timestamp, at}, at

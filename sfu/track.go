@@ -65,6 +65,9 @@ type TrackConfig struct {
 	Derived bool
 	// Original marks audio that viewers do not get; see Offer.Original. It replaces an earlier such track.
 	Original bool
+	// Continuous promises that the timestamps never jump, and that the sender reports tie all such
+	// tracks of the claim to one clock. They are then trusted however early or late a packet arrives.
+	Continuous bool
 }
 
 // Track is one incoming RTP stream of a claim; it implements egress.Source.
@@ -176,6 +179,7 @@ func newTrack(c *Claim, cfg TrackConfig, src Source) (*Track, error) {
 	_, t.numbered = src.(Numbered)
 	t.recv.relayed = t.numbered
 	t.time = c.timing.newTrack(cfg.Codec.ClockRate)
+	t.time.continuous = cfg.Continuous
 	if cfg.Derived {
 		t.time.follow(nil)
 	}

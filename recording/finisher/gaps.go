@@ -45,10 +45,12 @@ func (a *assembly) findGaps(kind string, track []*segment, idle []spool.Hole) (l
 			a.addGaps(kind, covered, s.first(), holesBetween(track[i-1], s, gap, open, leading))
 		}
 		covered = s.samples[s.from].Time + s.length(s.from)
+		shown := timesOf(s.samples[s.from:s.to])
+		slices.Sort(shown) // B-frames fill the time before the frame that precedes them
 		for n := s.from + 1; n < s.to; n++ {
 			at, here := s.samples[n].Time, take(n)
-			if len(here) == 0 && at-covered >= minPause {
-				here = []spool.Hole{{Reason: s.reasonBefore(n)}}
+			if from, to := shown[n-s.from-1]+s.length(n-1), shown[n-s.from]; len(here) == 0 && to-from >= minPause {
+				a.addGaps(kind, from, to, []spool.Hole{{Reason: s.reasonBefore(n)}})
 			}
 			a.addGaps(kind, covered, at, here)
 			covered = max(covered, at+s.length(n))
@@ -78,7 +80,7 @@ func (s *segment) isSilent(sample int, until time.Duration) bool {
 // sample is ahead of all recent ones; after a pause within a burst it is only as early as those before it.
 func (s *segment) reasonBefore(sample int) spool.Reason {
 	const recent = 500
-	if s.isSilent(sample-1, s.arrivals[sample]) {
+	if s.Continuous || s.isSilent(sample-1, s.arrivals[sample]) {
 		return spool.Paused
 	}
 	for i := max(0, sample-recent); i < sample; i++ {

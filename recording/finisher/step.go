@@ -53,13 +53,14 @@ func correctSteps(audio, video []*segment) {
 		if len(s.delays) == 0 {
 			continue
 		}
-		if !s.drifts() {
+		if !s.Continuous && !s.drifts() {
 			s.undoStalls()
 		}
 		if found := s.findSteps(); !s.drifts() || s.explainDrift(found) {
 			steps[s] = found
 		}
 	}
+	keepSharedSteps(audio, video, steps)
 	for _, tracks := range [][2][]*segment{{audio, video}, {video, audio}} {
 		for _, s := range tracks[0] {
 			if _, eligible := steps[s]; !eligible {

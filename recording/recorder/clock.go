@@ -16,12 +16,15 @@ const (
 	// maxBack is how far timestamps may go backwards, as they do when frames are
 	// reordered.
 	maxBack = time.Second
+	// maxContinuousJump replaces both for a continuous track. Only a pause in which its timestamps wrap exceeds it.
+	maxContinuousJump = time.Hour
 )
 
 // clock converts a stream's RTP timestamps to a continuous count, across wraparounds
 // and jumps.
 type clock struct {
-	rate uint32 // Hz
+	rate       uint32 // Hz
+	continuous bool   // see sfu.TrackConfig
 
 	// The newest frame:
 	wire    uint32    // timestamp as sent
@@ -29,20 +32,30 @@ type clock struct {
 	arrived time.Time // zero before the first frame
 }
 
+// limits returns how far timestamps may go back, and how far they may differ from the arrivals.
+func (c *clock) limits() (back, jump time.Duration) {
+	if c.continuous {
+		return maxContinuousJump, maxContinuousJump
+	}
+	return maxBack, maxJump
+}
+
 // stepsBack reports whether the next timestamp is so far back that extend ignores it, but too
 // close for the track to take it for a new clock.
 func (c *clock) stepsBack(timestamp uint32) bool {
 	step := spool.Ticks(int64(int32(timestamp-c.wire)), c.rate)
-	return !c.arrived.IsZero() && -maxJump <= step && step < -maxBack
+	back, jump := c.limits()
+	return !c.arrived.IsZero() && -jump <= step && step < -back
 }
 
 // extend returns the continuous count for the timestamp of the next frame.
 func (c *clock) extend(timestamp uint32, arrived time.Time) int64 {
 	step, elapsed := int64(int32(timestamp-c.wire)), arrived.Sub(c.arrived)
+	back, jump := c.limits()
 	switch mediaStep := spool.Ticks(step, c.rate); {
 	case c.arrived.IsZero():
 		step = int64(timestamp)
-	case mediaStep < -maxBack || (mediaStep-elapsed).Abs() > maxJump:
+	case mediaStep < -back || (mediaStep-elapsed).Abs() > jump:
 		step = c.ticks(max(elapsed, time.Millisecond))
 	}
 	c.wire, c.count, c.arrived = timestamp, c.count+step, arrived
@@ -55,7 +68,7 @@ func (c *clock) sync(track *sfu.Track, now time.Time) spool.Sync {
 	timestamp, reported, ok := track.Moment(now)
 	ahead, elapsed := int64(int32(timestamp-c.wire)), now.Sub(c.arrived)
 	delay := spool.Ticks(ahead, c.rate) - elapsed
-	if !ok || delay.Abs() > maxJump {
+	if _, jump := c.limits(); !ok || delay.Abs() > jump {
 		return spool.Sync{Clock: c.count + c.ticks(elapsed), Wire: c.wire + uint32(c.ticks(elapsed))}
 	}
 	return spool.Sync{Clock: c.count + ahead, Wire: timestamp, Delay: delay, Reported: reported}

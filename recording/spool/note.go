@@ -33,6 +33,8 @@ type Origin struct {
 	Kind string `json:"kind"`
 	SSRC uint32 `json:"ssrc"`
 	RID  string `json:"rid,omitempty"`
+	// Continuous is as in sfu.TrackConfig. Older files lack it.
+	Continuous bool `json:"continuous,omitempty"`
 }
 
 // Sync maps a stream's clock to the node's clock. Syncs with the same Wall were taken

@@ -30,6 +30,7 @@ type track struct {
 func addTrack(claim *sfu.Claim, account *memory.Account, codec string, capability webrtc.RTPCodecCapability, requestKeyframe func()) (_ *track, err error) {
 	t := &track{codec: codec, rate: int64(capability.ClockRate), channels: int(capability.Channels), packets: frameio.NewSource(capability, account, requestKeyframe)}
 	cfg := t.packets.TrackConfig()
+	cfg.Continuous = true
 	if requestKeyframe == nil { // so that viewers start from the cache, without waiting for a response
 		cfg.Codec.RTCPFeedback = nil
 	}

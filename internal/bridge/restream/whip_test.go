@@ -59,7 +59,7 @@ func TestPushToWHIPEndpoint(t *testing.T) {
 			defer r.Close()
 			s.wg.Go(func() {
 				for f, err := r.Read(t.Context()); err == nil; f, err = r.Read(t.Context()) {
-					at := playout.TimeOf(s.epoch, track, f.Time, track.Offer().Codec.ClockRate)
+					at := playout.NewFrameClock(s.epoch, track).Next(f.Time, track.Offer().Codec.ClockRate)
 					_ = s.Write(bridge.Frame{Format: format, PTS: at, DTS: at, Key: f.Key, Data: f.Data})
 				}
 			})

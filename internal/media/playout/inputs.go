@@ -83,6 +83,7 @@ func (s *Inputs[T]) Close() {
 func readFrames(ctx context.Context, epoch time.Time, t *sfu.Track, r *frameio.Reader) Frames {
 	return func(yield func(time.Duration, frameio.Frame) bool) {
 		var track *frames.Track
+		clock := NewFrameClock(epoch, t)
 		for ctx.Err() == nil {
 			f, err := r.Read(ctx)
 			if err != nil {
@@ -90,7 +91,7 @@ func readFrames(ctx context.Context, epoch time.Time, t *sfu.Track, r *frameio.R
 			}
 			track = cmp.Or(f.Track, track)
 			f.Track = track
-			if !yield(TimeOf(epoch, t, f.Time, track.Rate), f) {
+			if !yield(clock.Next(f.Time, track.Rate), f) {
 				return
 			}
 		}

@@ -21,6 +21,9 @@ func (w *world) recording() output {
 		}
 		for _, part := range r.Parts {
 			file++
+			for _, gap := range part.Missing {
+				w.gaps = append(w.gaps, string(gap.Reason))
+			}
 			if data := []byte(w.get(fixture.PathOf(w.t, part.URL))); part.Format == "mp4" {
 				o.samples = append(o.samples, w.readMP4(file, data)...)
 			} else {

@@ -62,6 +62,8 @@ func (r rules) mayLack(f *frame) bool {
 	switch {
 	case r.needsFFmpeg(f), r.precedesStart(f):
 		return true
+	case r.output == destination && r.slow.interval > bridge.SilenceTimeout: // black lasts until a keyframe
+		return f.kind == video && r.isInterrupted(f, r.slow.to, r.slow.to)
 	case r.incident == mute && f.kind == r.track:
 		return r.isInterrupted(f, r.at-muteMargin, r.at+r.lasts+muteMargin)
 	case r.incident == wrongClock: // until the repair, audio overlaps itself, or the silence that a destination has sent

@@ -52,6 +52,8 @@ type scenario struct {
 
 	gop                   time.Duration
 	bFrames, variableRate bool
+	slow                  slowPeriod
+	lookahead             int // pictures that the encoder holds, and with them the audio
 
 	incident    string // "" for none
 	at, lasts   time.Duration

@@ -64,7 +64,7 @@ func (s *script) addVideo(from, to time.Duration) {
 		times, resized := []time.Duration{previous}, s.hasChanged(video, resizes, at)
 		for end := min(at+s.gop, to); at < end && resized == s.hasChanged(video, resizes, at); {
 			times, previous = append(times, at), at
-			at += frameInterval
+			at += s.slow.intervalAt(at)
 			if s.variableRate {
 				at += pick[time.Duration](r, -20, -7, 0, 0, 0, 10, 27, 60, 160) * time.Millisecond
 			}

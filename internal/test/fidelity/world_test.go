@@ -38,6 +38,7 @@ type world struct {
 	last     fixture.Node // at the end
 	platform platform
 	live     player
+	gaps     []string // the reasons that the recording lists
 }
 
 func newWorld(t *testing.T, s scenario) *world {
@@ -136,7 +137,7 @@ func (w *world) sendAll(list []*frame) {
 		others.Go(func() { w.watch(end) })
 	}
 	for _, f := range list {
-		time.Sleep(time.Until(start.Add(w.sendTime(f.dts))))
+		time.Sleep(time.Until(start.Add(w.sendTime(w.encodedAt(f)))))
 		e.send(f)
 	}
 }
