@@ -238,7 +238,7 @@ func (b *clipBuilder) restart(key frames.Sample, date millis) {
 }
 
 // earliest returns the time from which the clip has audio. That may begin before the video.
-func (b *clipBuilder) earliest() time.Duration { return b.start - max(0, (b.date+1).sub(b.from)) } // dates are rounded
+func (b *clipBuilder) earliest() time.Duration { return b.start - max(0, b.date.sub(b.from)) }
 
 func (b *clipBuilder) finish() (*Clip, error) {
 	m := &b.movie

@@ -79,7 +79,7 @@ func (s *segmenter) begin() {
 	if s.hasBegun {
 		return
 	}
-	start, video := s.firstTime(), &s.video.main
+	start, video := s.firstTime()-shortest, &s.video.main // dates are rounded, and a clip of the span must have the first frame
 	date := s.inputs.epoch.Add(start + s.timeline.lag())
 	// A publisher's first burst must not be dated before an erasure or into the previous span.
 	if date.Before(s.cfg.Since) && (len(video.frames) == 0 || !s.inputs.epoch.Add(video.frames[0].arrived).Before(s.cfg.Since)) {
