@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -185,9 +186,9 @@ func TestE2EStoredStreamCost(t *testing.T) {
 
 // checksumsOf returns the size and checksum of each frame of a file or URL. It ignores parameter
 // sets, which a container may move.
-func checksumsOf(t *testing.T, input string) (sums []string) {
+func checksumsOf(t *testing.T, input string, loops int) (sums []string) {
 	t.Helper()
-	list := recordingtest.FFmpeg(t, "-v", "error", "-i", input, "-c", "copy", "-bsf:v", "filter_units=remove_types=7|8", "-f", "framecrc", "-")
+	list := recordingtest.FFmpeg(t, "-v", "error", "-stream_loop", strconv.Itoa(loops-1), "-i", input, "-c", "copy", "-bsf:v", "filter_units=remove_types=7|8", "-f", "framecrc", "-")
 	for line := range strings.Lines(list) {
 		if fields := strings.Fields(strings.ReplaceAll(line, ",", " ")); len(fields) > 5 && line[0] != '#' {
 			sums = append(sums, fields[4]+" bytes, "+fields[5])
@@ -219,7 +220,7 @@ func TestE2EStoringWithLittleMemory(t *testing.T) {
 	if lost := harness.Metric(t, n.Binary, "sluice_dvr_lost_seconds_total"); peak > limit || lost > 0 {
 		t.Errorf("got %.0f MiB and %v lost seconds, want at most %d and none", peak, lost, limit)
 	}
-	sent := checksumsOf(t, file)
+	sent := checksumsOf(t, file, loops) // ffmpeg sends the priming frame only once
 	for _, r := range n.rooms {
 		var spans []fixture.DVRSpan
 		gatewaytest.Eventually(t, r.Name+" is stored to its end", func() bool {
@@ -227,18 +228,18 @@ func TestE2EStoringWithLittleMemory(t *testing.T) {
 			return len(spans) > 0 && (!spans[0].Open || spans[0].To.Sub(spans[0].From) > time.Duration(loops)*loopLength+time.Second)
 		})
 		stored := make(map[string]int)
-		for _, sum := range checksumsOf(t, n.URL+strings.Replace(fixture.DVRClip, "demo", r.Name, 1)+spans[0].Query()) {
+		for _, sum := range checksumsOf(t, n.URL+strings.Replace(fixture.DVRClip, "demo", r.Name, 1)+spans[0].Query(), 1) {
 			stored[sum]++
 		}
 		var missing []string
 		for i, sum := range sent {
-			if stored[sum] < loops {
-				missing = append(missing, fmt.Sprintf("%d times frame %d (%s)", loops-stored[sum], i, sum))
+			stored[sum]--
+			if stored[sum] < 0 {
+				missing = append(missing, fmt.Sprintf("frame %d (%s)", i, sum))
 			}
-			stored[sum] = max(0, stored[sum]-loops)
 		}
 		if len(missing) > 0 {
-			t.Errorf("%s: the first of %d spans lacks frames of the loop's %d: %.400s", r.Name, len(spans), len(sent), strings.Join(missing, "; "))
+			t.Errorf("%s: the first of %d spans lacks some of %d frames: %.400s", r.Name, len(spans), len(sent), strings.Join(missing, "; "))
 		}
 	}
 }
