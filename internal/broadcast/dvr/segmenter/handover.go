@@ -23,8 +23,8 @@ type Handover struct {
 	Discontinuity int           `json:"discontinuity"`
 	Position      time.Duration `json:"position"` // the end of the last piece
 	Date          time.Time     `json:"date"`     // of Position
-	// Present is the time of a frame that arrives at the moment of the handover. Whoever keeps the
-	// Handover for a while adds that time.
+	// Present is the time of a frame that arrives at the moment of the handover. A caller that sends
+	// the Handover later must add the delay.
 	Present  time.Duration `json:"present"`
 	Absence  time.Duration `json:"absence"` // for which the room has had no program
 	Video    frames.Track  `json:"video"`
