@@ -233,6 +233,7 @@ func TestE2EHostWithoutAuthentication(t *testing.T) {
 func TestE2ERecordButton(t *testing.T) {
 	for name, flags := range map[string][]string{"composed": nil, "without ffmpeg": {"--ffmpeg", "off"}} {
 		t.Run(name, func(t *testing.T) {
+			harness.RaiseComposers(t)
 			c := startHostedCall(t, append(flags, "--record-min-free", "0")...)
 			host, bob := c.enter("Host", "owner-key", harness.TinyCamera), c.enter("Bob", "team-key", noMedia)
 			host.Until(`sluice.call.camera?.state === 'connected'`)

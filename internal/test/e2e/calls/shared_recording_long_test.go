@@ -16,6 +16,7 @@ import (
 
 func startRecordingNode(t *testing.T) string {
 	t.Helper()
+	harness.RaiseComposers(t)
 	flags := append(signingKeyFlags(t), "--turn", "off", "--adapt", "off", "--record-min-free", "0")
 	return gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: flags}).URL
 }

@@ -20,8 +20,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
@@ -108,7 +106,7 @@ const compositeProbe = `(() => {
 // and shares a screen. Chromium plays the composite in both layouts.
 func TestE2EComposite(t *testing.T) {
 	t.Parallel()
-	raiseComposers(t)
+	harness.RaiseComposers(t)
 	keys := harness.WriteFileIn(t, t.TempDir(), "keys.txt", []byte("publish-key demo publish\nrecord-key demo record\n"))
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--auth-token-file", keys, "--record-min-free", "0"}})
 	ada, cleo, bob := newMeetingSpeaker(t, "H264", "red"), newMeetingSpeaker(t, "VP8", "magenta"), newMeetingSpeaker(t, "H264", "lime")
@@ -269,40 +267,6 @@ func isRendering(c *recording.Composite) bool {
 
 func isComposed(c *recording.Composite) bool { return c.State == recording.CompositeReady }
 
-// processesUsing returns the nice values, by process ID, of the processes whose arguments name files in dir.
-func processesUsing(dir string) map[int]int {
-	nice := make(map[int]int)
-	all, _ := procfs.AllProcs()
-	for _, process := range all {
-		if args, _ := process.CmdLine(); strings.Contains(strings.Join(args, " "), "file:"+dir) {
-			if stat, err := process.Stat(); err == nil {
-				nice[process.PID] = stat.Nice
-			}
-		}
-	}
-	return nice
-}
-
-// raiseComposers gives the normal priority to those of the test's ffmpeg processes that have the
-// lowest, because any other work on the machine would starve them. It returns their number so far.
-func raiseComposers(t *testing.T) *atomic.Int64 {
-	t.Helper()
-	dir, raised := filepath.Dir(t.TempDir()), new(atomic.Int64)
-	var watching sync.WaitGroup
-	t.Cleanup(watching.Wait)
-	watching.Go(func() {
-		for ; t.Context().Err() == nil; time.Sleep(200 * time.Millisecond) {
-			for pid, nice := range processesUsing(dir) {
-				if nice == 19 {
-					raised.Add(1)
-					_ = syscall.Setpriority(syscall.PRIO_PGRP, pid, 0) // without the privilege, the test only takes longer
-				}
-			}
-		}
-	})
-	return raised
-}
-
 // TestE2ECompositeSurvives takes a composite through a kill, the store, the loss of its node, a
 // failure and a deletion.
 func TestE2ECompositeSurvives(t *testing.T) {
@@ -318,7 +282,7 @@ func TestE2ECompositeSurvives(t *testing.T) {
 			"--webhook-url", receiver.URL, "--webhook-secret-file", secrets,
 		}})
 	}
-	data, ffmpegs, raised := t.TempDir(), gatewaytest.FFmpegs(t), raiseComposers(t)
+	data, ffmpegs, raised := t.TempDir(), gatewaytest.FFmpegs(t), harness.RaiseComposers(t)
 	node := run(data, ffmpegs[0])
 	camera := newMeetingSpeaker(t, "H264", "red")
 	publisher := gatewaytest.PublishClips(t, node.URL+"/whip/demo", gatewaytest.Way{}, camera.video, camera.audio)
@@ -331,13 +295,13 @@ func TestE2ECompositeSurvives(t *testing.T) {
 	harness.Request(t, 200, "POST", node.URL+path+"/stop", "")
 
 	awaitComposite(t, node.URL+path, isRendering)
-	if running := processesUsing(data); len(running) != 1 {
+	if running := harness.ProcessesUsing(data); len(running) != 1 {
 		t.Errorf("got the processes %v, want one", running)
 	}
 	gatewaytest.Eventually(t, "ffmpeg has had the nice value 19", func() bool { return raised.Load() > 0 })
 	harness.Request(t, 409, "GET", node.URL+path+"/composite", "")
 	_ = node.Process.Stop(syscall.SIGKILL, harness.JoinLimit) // the exit status reports the signal
-	gatewaytest.Eventually(t, "ffmpeg has ended", func() bool { return len(processesUsing(data)) == 0 })
+	gatewaytest.Eventually(t, "ffmpeg has ended", func() bool { return len(harness.ProcessesUsing(data)) == 0 })
 	node = run(data, ffmpegs[0])
 	wantStored := func(data, event string) {
 		c := awaitComposite(t, node.URL+path, isComposed)
@@ -387,7 +351,7 @@ func TestE2ECompositeSurvives(t *testing.T) {
 	awaitComposite(t, node.URL+path, isRendering)
 	harness.Request(t, 204, "DELETE", node.URL+path, "")
 	left, _ := filepath.Glob(filepath.Join(data, dir+"*"))
-	if running := processesUsing(data); len(running) > 0 || left != nil || len(store.Objects()) > 0 || store.Uploads() > 0 {
+	if running := harness.ProcessesUsing(data); len(running) > 0 || left != nil || len(store.Objects()) > 0 || store.Uploads() > 0 {
 		t.Errorf("the deletion left the processes %v, the files %v and the objects %v", running, left, store.Objects())
 	}
 	harness.Request(t, 404, "GET", node.URL+path, "")
