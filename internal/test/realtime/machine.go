@@ -32,8 +32,12 @@ type Machine struct {
 // have started, because any later stall counts as evidence.
 func Watch(t testing.TB) *Machine {
 	t.Helper()
-	cmd := exec.Command("go", "run", "github.com/sluicemedia/sluice/internal/test/realtime/ticker")
-	cmd.Stderr = os.Stderr
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(self)
+	cmd.Env, cmd.Stderr = append(os.Environ(), tickerVariable+"=1"), os.Stderr
 	requests, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -51,15 +55,10 @@ func Watch(t testing.TB) *Machine {
 			t.Errorf("ticker: %v", err)
 		}
 	})
-	var pid int
-	if _, err := fmt.Fscanln(replies, &pid); err != nil {
+	if _, err := fmt.Fscanln(replies); err != nil {
 		t.Fatalf("start the ticker: %v", err)
 	}
-	ticker, err := os.FindProcess(pid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &Machine{t: t, nodes: measureNodes(), ticker: ticker, requests: requests, replies: replies}
+	return &Machine{t: t, nodes: measureNodes(), ticker: cmd.Process, requests: requests, replies: replies}
 }
 
 // Errorf reports a failure that a stall can cause, such as a frame that was dropped as too old
