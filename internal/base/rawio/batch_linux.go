@@ -21,7 +21,8 @@ func Batcher(c net.Conn) func(time.Duration) {
 	if !ok {
 		return func(time.Duration) {}
 	}
-	begin, end := lowWaterSetter(tcp, batchSize), time.AfterFunc(0, lowWaterSetter(tcp, 1))
+	begin, end := lowWaterSetter(tcp, batchSize), time.AfterFunc(time.Hour, lowWaterSetter(tcp, 1))
+	end.Stop() // until the first batch
 	return func(d time.Duration) {
 		begin()
 		end.Reset(d)
