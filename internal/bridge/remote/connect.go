@@ -33,9 +33,9 @@ func (t *task) attempt(ctx context.Context, failures int) Fault {
 func (t *task) isRTSP() bool { return strings.HasPrefix(t.remote.URL.Scheme, bridge.RTSP) }
 
 // open connects to a source. ctx limits only the setup.
-func (t *task) open(ctx context.Context) (bridge.Reader, error) {
+func (t *task) open(ctx context.Context, prefersUDP bool) (bridge.Reader, error) {
 	pull := rtc.Pull
-	if t.prefersUDP {
+	if prefersUDP {
 		pull = rtsp.PullUDP
 	} else if t.isRTSP() {
 		pull = rtsp.Pull
@@ -50,7 +50,8 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	}
 	setup, cancel := context.WithTimeout(ctx, bridge.SilenceTimeout)
 	defer cancel()
-	reader, err := t.open(setup)
+	prefersUDP := t.transport.prefersUDP()
+	reader, err := t.open(setup, prefersUDP)
 	t.logins.record(err)
 	if err != nil {
 		return t.failure(err)
@@ -67,9 +68,7 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	if err != nil {
 		return t.refusalOf(err)
 	}
-	if errors.Is(ended.Err, rtsp.ErrNoMedia) {
-		t.prefersUDP = !t.prefersUDP
-	}
+	t.transport.record(prefersUDP, errors.Is(ended.Err, rtsp.ErrNoMedia))
 	ended.Cause = cmp.Or(ended.Cause, session.CausePeerClosed)
 	return sourceFault(ended)
 }

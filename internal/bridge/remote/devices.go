@@ -15,30 +15,38 @@ const maxDeviceLogins = 4
 
 // device counts the logins of all sources that share a host, a user and a password, such as the
 // channels of a recorder. The methods of a nil device allow everything.
+//
+// Some cameras answer a wrong path like a wrong password. So a proven source, one that has connected
+// before, is paused only by the failures of other proven sources.
 type device struct {
-	mu sync.Mutex
-	failedLogins
+	mu        sync.Mutex
+	all       failedLogins
+	proven    failedLogins
 	undecided int
 	changed   chan struct{} // closed by end; nil unless a source waits
 }
 
 // begin starts a login and returns nil, or returns a channel that is closed when it is worth asking
 // again. pausedUntil is zero unless failures alone are the reason.
-func (d *device) begin(forced bool) (changed <-chan struct{}, pausedUntil time.Time) {
+func (d *device) begin(forced, proven bool) (changed <-chan struct{}, pausedUntil time.Time) {
 	if d == nil {
 		return nil, pausedUntil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.last) >= loginPause {
-		d.failures = 0
+	failed := &d.all
+	if proven {
+		failed = &d.proven
 	}
-	if forced || d.failures+d.undecided < maxDeviceLogins {
+	if time.Since(failed.last) >= loginPause {
+		failed.failures = 0
+	}
+	if forced || failed.failures+d.undecided < maxDeviceLogins {
 		d.undecided++
 		return nil, pausedUntil
 	}
-	if d.failures >= maxDeviceLogins {
-		pausedUntil = d.last.Add(loginPause)
+	if failed.failures >= maxDeviceLogins {
+		pausedUntil = failed.last.Add(loginPause)
 	}
 	if d.changed == nil {
 		d.changed = make(chan struct{})
@@ -47,14 +55,17 @@ func (d *device) begin(forced bool) (changed <-chan struct{}, pausedUntil time.T
 }
 
 // end takes the result of a login that begin has started.
-func (d *device) end(err error) {
+func (d *device) end(err error, proven bool) {
 	if d == nil {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.undecided--
-	d.record(err)
+	d.all.record(err)
+	if proven || err == nil {
+		d.proven.record(err)
+	}
 	if d.changed != nil {
 		close(d.changed)
 		d.changed = nil

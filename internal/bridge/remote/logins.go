@@ -11,6 +11,8 @@ import (
 // Cameras lock a client's address out after five to seven failed logins, for about half an hour.
 // The right password then fails too.
 const (
+	// maxFailedLogins applies once a source has connected. Before that, the first failure pauses it,
+	// which leaves a user several attempts at typing the password.
 	maxFailedLogins = 2
 	loginPause      = 35 * time.Minute
 )
@@ -39,6 +41,7 @@ var errNoLogin = errors.New("the attempt has ended before a login")
 type logins struct {
 	own    failedLogins
 	device *device       // may be nil
+	proven bool          // a login has succeeded
 	begun  bool          // the device awaits a result
 	resume chan struct{} // ends a pause; see signal
 }
@@ -50,10 +53,21 @@ func (l *logins) record(err error) {
 	}
 	l.begun = false
 	l.own.record(err)
-	l.device.end(err)
+	l.device.end(err, l.proven)
+	l.proven = l.proven || err == nil
 	if len(l.resume) > 0 { // this attempt has served that request
 		<-l.resume
 	}
+}
+
+// force begins a login that a user has asked for, regardless of any pause.
+func (l *logins) force() {
+	l.device.begin(true, l.proven)
+	l.begun = true
+}
+
+func (l *logins) hasFailedTooOften() bool {
+	return l.own.failures >= maxFailedLogins || l.own.failures > 0 && !l.proven
 }
 
 // await returns when the next login may be tried, or ctx is done. It reports a pause.
@@ -61,8 +75,8 @@ func (l *logins) await(ctx context.Context, report func(state string, f Fault)) 
 	for forced := false; ctx.Err() == nil; {
 		var changed <-chan struct{}
 		until := l.own.last.Add(loginPause)
-		if l.own.failures < maxFailedLogins || time.Until(until) <= 0 {
-			changed, until = l.device.begin(forced)
+		if !l.hasFailedTooOften() || time.Until(until) <= 0 {
+			changed, until = l.device.begin(forced, l.proven)
 			if changed == nil {
 				l.begun = true
 				return nil
@@ -75,6 +89,9 @@ func (l *logins) await(ctx context.Context, report func(state string, f Fault)) 
 			report(connecting, Fault{})
 		default:
 			f := faultOf(rtsp.ErrPassword)
+			if !l.proven {
+				f.Detail += "; some cameras also answer a wrong path in this way"
+			}
 			f.Detail += "; to avoid a lockout, the next attempt is at " + until.UTC().Format("15:04 MST") + ", or when the source is saved again"
 			report(retrying, f)
 			passed = time.After(time.Until(until))

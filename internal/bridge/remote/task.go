@@ -21,15 +21,15 @@ const (
 
 // task keeps one revision of a source or destination connected, between start and stop.
 type task struct {
-	s          *Service
-	record     record
-	remote     bridge.Remote
-	unusable   string       // the cause if there is no remote
-	requested  atomic.Int64 // time of the last Demand, in Unix nanoseconds
-	waiting    atomic.Bool  // for a place; see reportWaiting
-	logins     logins
-	prefersUDP bool              // only run uses it
-	handover   restream.Handover // run uses it, and the supervisor while the task is stopped
+	s         *Service
+	record    record
+	remote    bridge.Remote
+	unusable  string       // the cause if there is no remote
+	requested atomic.Int64 // time of the last Demand, in Unix nanoseconds
+	waiting   atomic.Bool  // for a place; see reportWaiting
+	logins    logins
+	transport transportChoice   // only run uses it
+	handover  restream.Handover // run uses it, and the supervisor while the task is stopped
 
 	// Only the supervisor uses these.
 	used    time.Time          // when supervisor.wanted last needed it

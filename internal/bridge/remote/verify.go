@@ -22,7 +22,9 @@ func (s *Service) verify(ctx context.Context, caller access.Principal, r record)
 	r.Holder = caller.HolderName(r.id.Room)
 	t := newTask(s, r)
 	fault := t.admit(ctx, 0, func() {}, func(ctx context.Context, _ session.Labels, _ func()) Fault {
-		reader, err := t.open(ctx)
+		t.logins.force()
+		reader, err := t.open(ctx, false)
+		t.logins.record(err)
 		if err != nil {
 			return t.failure(err)
 		}

@@ -148,9 +148,22 @@ func TestWrongPasswordIsNotRepeated(t *testing.T) {
 			await(t, n, source, "idle", "")
 		}
 		gatewaytest.View(t, n.LocalURL(), "yard", fixture.CodecNamed(t, "H264"))
-		wantConnections(t, cam, time.Minute, 0, 2)
+		wantConnections(t, cam, time.Minute, 0, 1)
 		send(t, n, "PATCH", source, `{}`, 200)
-		wantConnections(t, cam, time.Minute, 0, 3)
+		wantConnections(t, cam, time.Minute, 0, 2)
+		send(t, n, "PATCH", source, `{"secret":"right"}`, 200)
+		await(t, n, source, "live", "")
+	})
+}
+
+func TestMistypedPasswordsCostOneLoginEach(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{User: "admin", Password: "right"}), startNode(t)
+		for i, password := range []string{"rihgt", "rigth", "Right"} {
+			n.Do(t, "PUT", source, fixture.AsJSON, `{"url":"rtsp://admin@127.0.0.1/a","secret":"`+password+`"}`)
+			wantConnections(t, cam, time.Minute, 0, i+1)
+		}
 		send(t, n, "PATCH", source, `{"secret":"right"}`, 200)
 		await(t, n, source, "live", "")
 	})
