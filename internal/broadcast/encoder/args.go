@@ -102,6 +102,8 @@ func commonOptions(encoder string, v Video) []option {
 			params += ":keyint=infinite"
 		}
 		options = append(options, option{"-x264-params", params})
+	case "h264_videotoolbox": // these slow it down, and can make it hang; it keeps to -b:v without them
+		options = slices.DeleteFunc(options, func(o option) bool { return o.name == "-maxrate" || o.name == "-bufsize" })
 	case vp8Encoder: // equal bounds select a constant rate, and no keyframes at scene changes
 		options = append(options, option{"-minrate", rate}, option{"-keyint_min", strconv.Itoa(cmp.Or(v.KeyInterval, rareKeyframes))})
 	}

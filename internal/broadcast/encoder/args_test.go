@@ -117,3 +117,12 @@ func TestCost(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestOnlyVideoToolboxHasNoRateLimit(t *testing.T) {
+	for name := range presets {
+		isLimited := slices.ContainsFunc(commonOptions(name, Video{}), func(o option) bool { return o.name == "-maxrate" || o.name == "-bufsize" })
+		if isLimited == (name == "h264_videotoolbox") {
+			t.Errorf("%s: got a rate limit: %t", name, isLimited)
+		}
+	}
+}
