@@ -70,6 +70,7 @@ type Node struct {
 	proposals chan proposal // see collect
 	barrier   atomic.Uint64 // last term in which this node committed a barrier as the leader
 	disk      *diskWatchdog
+	shares    spaceShares
 	view      clusterView
 
 	// These fields are used only with a cluster port.

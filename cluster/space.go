@@ -35,7 +35,7 @@ func (n *Node) checkSpaceForUpdate(room Room) error {
 
 // checkSpaceForSettings is checkSpace for a change of a room or an item, which a caller can repeat
 // without limit.
-func (n *Node) checkSpaceForSettings() error { return n.checkSpace("settings", preallocated/8*3) }
+func (n *Node) checkSpaceForSettings() error { return n.checkSpace("settings", sharedSpace) }
 
 // checkSpaceForItem is checkSpace for a stream key, source or destination.
 func (n *Node) checkSpaceForItem(item Item) error {

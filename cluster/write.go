@@ -99,6 +99,9 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	if err != nil {
 		return result{}, err
 	}
+	if err := n.checkShare(ctx, len(data)); err != nil {
+		return result{}, err
+	}
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()

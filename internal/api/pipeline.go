@@ -14,6 +14,8 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -86,7 +88,15 @@ func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err
 	if served, err := route.Place.run(w, r); served || err != nil {
 		return err
 	}
+	nameWriter(r, route)
 	return route.Handler(w, r)
+}
+
+// nameWriter charges a request's changes of the registry to its caller. The operator's are not limited.
+func nameWriter(r *Request, route *Route) {
+	if r.Method != http.MethodGet && strings.HasPrefix(route.Path, "/v1/") && !r.Caller.AllowsEverywhere(auth.Admin) {
+		r.Request = r.WithContext(diskspace.WithWriter(r.Context(), r.Caller.HolderName(r.Param("room"))))
+	}
 }
 
 func (l Location) run(w http.ResponseWriter, r *Request) (served bool, err error) {

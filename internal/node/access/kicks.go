@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // kicks revokes the tokens of kicked sessions. A revocation applies on this node at
@@ -53,7 +54,7 @@ func (k *kicks) add(ctx context.Context, room string, tokens []bearer) error {
 		k.mu.Unlock()
 		k.leases.revoke(r)
 	}
-	return k.save(ctx, added)
+	return k.save(ctx, added, removalKey(room, ""))
 }
 
 // flush retries the revocations that are not stored yet.
@@ -61,10 +62,11 @@ func (k *kicks) flush(ctx context.Context) error {
 	k.mu.Lock()
 	unsaved := maps.Clone(k.unsaved)
 	k.mu.Unlock()
-	return k.save(ctx, unsaved)
+	return k.save(diskspace.WithWriter(ctx, diskspace.Retries), unsaved, "")
 }
 
-func (k *kicks) save(ctx context.Context, revocations map[string]cluster.Revocation) error {
+// save stores revocations, and the removals whose keys have a prefix.
+func (k *kicks) save(ctx context.Context, revocations map[string]cluster.Revocation, prefix string) error {
 	for id, r := range revocations {
 		// The request ID keeps a retry from storing the revocation twice.
 		if _, err := k.store(ctx, cluster.Request{ID: id}, r); err != nil {
@@ -75,7 +77,7 @@ func (k *kicks) save(ctx context.Context, revocations map[string]cluster.Revocat
 		k.leases.revoked.remove(id)
 		k.mu.Unlock()
 	}
-	return k.removals.flush(ctx)
+	return k.removals.flush(ctx, prefix)
 }
 
 // reload replaces the stored revocations and keeps the unsaved ones.

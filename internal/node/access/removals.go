@@ -139,11 +139,12 @@ func mustWait(room cluster.Room, identity string) bool {
 	return room.WaitingRoom && !isMember(room, identity)
 }
 
-// flush stores the removals that the registry does not have yet.
-func (r *removals) flush(ctx context.Context) error {
+// flush stores the removals that the registry does not have yet, if their keys have a prefix.
+func (r *removals) flush(ctx context.Context, prefix string) error {
 	r.mu.Lock()
 	unsaved := maps.Clone(r.unsaved)
 	r.mu.Unlock()
+	maps.DeleteFunc(unsaved, func(key string, _ time.Time) bool { return !strings.HasPrefix(key, prefix) })
 	for key, at := range unsaved {
 		entry := cluster.Entry{Table: removalTable, Key: key, Value: at.UTC().AppendFormat(nil, time.RFC3339Nano), Expires: at.Add(removalLife).UTC()}
 		if _, err := r.registry.PutEntry(ctx, cluster.Request{}, entry); err != nil {

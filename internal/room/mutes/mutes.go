@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -163,6 +164,7 @@ func (s *Store) save(ctx context.Context, room string) error {
 
 // Run retries unsaved mutes until ctx ends.
 func (s *Store) Run(ctx context.Context) {
+	ctx = diskspace.WithWriter(ctx, diskspace.Retries)
 	ticker := time.NewTicker(retryInterval)
 	defer ticker.Stop()
 	for {
