@@ -58,6 +58,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends ffmpeg && rm -r
 # The same image with Debian and its ffmpeg, for transcoding, AAC in HLS, audio from RTMP and SRT, mixes and thumbnails.
 FROM minimal AS ffmpeg
 COPY --from=debian-ffmpeg / /
+# With --gpus, NVIDIA's container toolkit adds the encoder's libraries only for the capability "video".
+ENV NVIDIA_DRIVER_CAPABILITIES=compute,video,utility
 
 # The last stage is the default target.
 FROM minimal

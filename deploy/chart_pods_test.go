@@ -38,6 +38,9 @@ func (r *release) runPods(n int, host string) *runningPods {
 	p.containers = newContainers(r.t, append(names, client)...)
 	writeChartFile(r.t, filepath.Join("/etc/netns", p.spaces[client].Name, "hosts"), p.address(0)+" "+host+"\n")
 	for i, name := range names {
+		if p.pods[i].at("spec.automountServiceAccountToken") == true {
+			p.forwardAPIServer(name)
+		}
 		p.processes = append(p.processes, p.start(i, name))
 	}
 	return p
@@ -47,7 +50,7 @@ func (r *release) runPods(n int, host string) *runningPods {
 func (p *runningPods) start(i int, name string) *gatewaytest.Process {
 	p.t.Helper()
 	pod, root := p.pods[i], p.t.TempDir()
-	writeChartFile(p.t, filepath.Join(root, "etc/hosts"), p.serviceRecords())
+	writeChartFile(p.t, filepath.Join(root, "etc/hosts"), "127.0.0.1 localhost\n"+p.serviceRecords())
 	// The test binary may be linked dynamically, so the root also has the libraries.
 	script := []string{
 		"set -e", "chmod 755 .", "cp " + p.program + " sluice",
@@ -95,6 +98,10 @@ func (p *runningPods) prepareVolume(pod, mount object, root string) []string {
 			size := strings.TrimSuffix(fmt.Sprint(p.release.get("pvc", claim).at("spec.resources.requests.storage")), "i")
 			return []string{"mkdir " + dir, fmt.Sprintf("mount -t tmpfs -o size=%s,mode=2775,gid=%v volume %s", size, group, dir)}
 		}
+		if volume["projected"] != nil { // the credentials of the service account
+			writeChartFile(p.t, filepath.Join(root, dir, "token"), p.release.kubectl("create", "token", fmt.Sprint(pod.at("spec.serviceAccountName"))))
+			return []string{fmt.Sprintf("cp %s %s/ca.crt", filepath.Join(p.release.plane.dir, "tls.crt"), dir)}
+		}
 		kind, name, mode := "secret", volume.at("secret.secretName"), volume.at("secret.defaultMode")
 		if name == nil {
 			kind, name, mode = "configmap", volume.at("configMap.name"), volume.at("configMap.defaultMode")
@@ -115,7 +122,7 @@ var variableReference = regexp.MustCompile(`\$\(\w+\)`)
 // refer only to the variables before it.
 func (p *runningPods) environment(i int) (list []string) {
 	p.t.Helper()
-	pod, values := p.pods[i], map[string]string{}
+	pod, values := p.pods[i], map[string]string{"KUBERNETES_SERVICE_HOST": "localhost", "KUBERNETES_SERVICE_PORT": "6443"}
 	for _, source := range pod.list("spec.containers[0].envFrom") {
 		maps.Copy(values, p.release.data("secret", source.at("secretRef.name")))
 	}

@@ -39,6 +39,7 @@ func TestChartOnKubernetes(t *testing.T) {
 		{"Warnings", testWarnings},
 		{"DefaultNodes", testDefaultNodes},
 		{"NodeWithTLSAndS3", testNodeWithTLSAndS3},
+		{"MachineAddedLater", testMachineAddedLater},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(plane.newRelease(t)) })
 	}

@@ -145,6 +145,7 @@ affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeS
 var chartVariants = map[string]string{
 	"defaults":     "config: # with every key commented out",
 	"released":     releasedValues,
+	"external-ip":  "{media: {externalIP: true}}",
 	"one-node":     "{replicas: 1, drainSeconds: 0, config: {turn: off}}",
 	"host-network": "{media: {expose: hostNetwork}, open: true, tlsSecret: cert, turnTLS: {enabled: true}}",
 	"shared-port":  "{tlsSecret: cert, turnTLS: {enabled: true, port: 443}, service: {port: 443}, nodeURL: 'https://$(POD_NAME).example.org'}",

@@ -63,7 +63,7 @@ contexts: [{name: test, context: {cluster: test, user: test}}]
 	start("etcd", "--data-dir="+file("etcd"), "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd,
 		"--listen-peer-urls=http://127.0.0.1:2380", "--logger=zap", "--log-level=error")
 	server := start("kube-apiserver", "--etcd-servers="+etcd, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16",
+		"--endpoint-reconciler-type=none", "--authorization-mode=RBAC", "--service-cluster-ip-range=10.96.0.0/16",
 		"--tls-cert-file="+file("tls.crt"), "--tls-private-key-file="+file("tls.key"), "--token-auth-file="+file("tokens.csv"),
 		"--service-account-issuer=https://localhost", "--service-account-key-file="+file("tls.key"), "--service-account-signing-key-file="+file("tls.key"))
 	testwait.Within(t, controlPlaneTimeout, "kube-apiserver is ready", func() bool {

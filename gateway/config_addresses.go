@@ -12,12 +12,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/node/kubernetes"
 	"github.com/sluicemedia/sluice/session"
 )
 
 // lookupTimeout limits the resolution of the names in --advertise, so that startup
 // fails visibly instead of hanging.
 const lookupTimeout = 15 * time.Second
+
+// kubernetesPrefix begins an entry of --advertise that names a Kubernetes node.
+const kubernetesPrefix = "kubernetes:"
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,252}[A-Za-z0-9_.])?$`)
 
@@ -27,7 +31,9 @@ func (c *Config) checkAddresses() error {
 	bindAddr := c.mediaBindAddr()
 	for _, text := range c.Advertise {
 		a, err := netip.ParseAddr(text)
+		node, isNode := strings.CutPrefix(text, kubernetesPrefix)
 		switch {
+		case isNode && hostName.MatchString(node):
 		case err != nil && (!hostName.MatchString(text) || !strings.ContainsFunc(text, isLetter)):
 			errs = append(errs, fmt.Errorf("advertise: %q is neither an IP address nor a host name; the port is that of --media", text))
 		case err != nil: // a host name
@@ -79,11 +85,9 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip
 	defer cancel()
 	var all []netip.Addr
 	for _, text := range c.Advertise {
-		found := []netip.Addr{}
-		if a, err := netip.ParseAddr(text); err == nil {
-			found = append(found, a)
-		} else if found, err = net.DefaultResolver.LookupNetIP(ctx, "ip", text); err != nil {
-			return nil, fmt.Errorf("advertise: look up %s: %w; use IP addresses if this machine cannot resolve the name", text, err)
+		found, err := resolveAdvertised(ctx, text, media)
+		if err != nil {
+			return nil, fmt.Errorf("advertise: %w", err)
 		}
 		for _, a := range found {
 			a = a.Unmap()
@@ -93,6 +97,42 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip
 		}
 	}
 	return all, nil
+}
+
+// resolveAdvertised returns the addresses of an entry of --advertise.
+func resolveAdvertised(ctx context.Context, text string, media netip.Addr) ([]netip.Addr, error) {
+	if a, err := netip.ParseAddr(text); err == nil {
+		return []netip.Addr{a}, nil
+	}
+	if node, ok := strings.CutPrefix(text, kubernetesPrefix); ok {
+		found, err := externalIPs(ctx, node, media)
+		if err != nil {
+			return nil, fmt.Errorf("look up the Kubernetes node %s: %w", node, err)
+		}
+		return found, nil
+	}
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", text)
+	if err != nil {
+		return nil, fmt.Errorf("look up %s: %w; use IP addresses if this machine cannot resolve the name", text, err)
+	}
+	return found, nil
+}
+
+// externalIPs returns the public addresses of a Kubernetes node at which media can be reached.
+func externalIPs(ctx context.Context, node string, media netip.Addr) ([]netip.Addr, error) {
+	client, err := kubernetes.InPod()
+	if err != nil {
+		return nil, err
+	}
+	found, err := client.ExternalIPs(ctx, node)
+	if err != nil || media.IsUnspecified() {
+		return found, err
+	}
+	found = slices.DeleteFunc(found, func(a netip.Addr) bool { return a.Is4() != media.Unmap().Is4() })
+	if len(found) == 0 {
+		return nil, fmt.Errorf("it has no ExternalIP in the address family of %s, on which media listens", media)
+	}
+	return found, nil
 }
 
 // interfaceAddrs returns the addresses of the interfaces that --interfaces selects.

@@ -83,7 +83,10 @@ media:
   #   podIP        through the pod's address, if that is reachable from outside
   expose: hostPort
   port: 8189
-  # Public address of each Kubernetes node, if it differs from the node's own address (as in most clouds):
+  # Each pod advertises the ExternalIP of its Kubernetes node, as most clouds need. This also works on machines that are
+  # added later. The chart then creates a service account, and a ClusterRole that may get nodes.
+  externalIP: false
+  # Instead, the public address of each Kubernetes node, if Kubernetes does not know it:
   #   worker-1: 203.0.113.7
   # A pod on a node that is not listed does not start. Any change restarts the pods, one at a time.
   addresses: {}
@@ -145,10 +148,11 @@ envFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# Sluice does not use the Kubernetes API. A service account is only needed for a cloud role or an admission policy.
+# Sluice uses the Kubernetes API only for media.externalIP. Otherwise a service account is only needed for a cloud role or
+# an admission policy.
 serviceAccount:
   create: false
-  # Empty: the name of the StatefulSet if create is true, otherwise the namespace's default account.
+  # Empty: the name of the StatefulSet if create or media.externalIP is true, otherwise the namespace's default account.
   name: ""
   annotations: {}
 
@@ -162,9 +166,7 @@ service:
 ingress:
   enabled: false
   className: ""
-  # The controller must not buffer responses or close idle streams: see docs/production.md#behind-a-reverse-proxy. For ingress-nginx:
-  #   nginx.ingress.kubernetes.io/proxy-buffering: "off"
-  #   nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
+  # The controller must not buffer responses or close idle streams: see docs/production.md#behind-a-reverse-proxy.
   annotations: {}
   # With a wildcard such as "*.example.org", also set url.
   host: ""
@@ -172,6 +174,7 @@ ingress:
   tlsSecret: ""
 
 # There is no CPU limit: admission control already follows CPU load, so a limit would only reduce capacity.
+# With autoscaling, request about autoscaling.targetCPU, so that other pods do not take the same cores.
 resources:
   requests:
     cpu: "1"
@@ -206,6 +209,9 @@ dashboard:
   # Empty: grafana_dashboard: "1".
   labels: {}
 
+# These replace the chart's annotations of the same names, which keep machines with a pod from being removed:
+#   cluster-autoscaler.kubernetes.io/safe-to-evict: "false"
+#   karpenter.sh/do-not-disrupt: "true"
 podAnnotations: {}
 podLabels: {}
 priorityClassName: ""

@@ -4,6 +4,9 @@
 {{- if and .Values.ingress.enabled (hasPrefix "*" .Values.ingress.host) (not .Values.url) }}
 {{- fail "ingress.host is a wildcard: set url to the name that clients use" }}
 {{- end }}
+{{- if and .Values.media.externalIP (or .Values.media.addresses (eq .Values.media.expose "podIP")) }}
+{{- fail "media.externalIP excludes media.addresses and media.expose=podIP" }}
+{{- end }}
 {{- if (.Values.autoscaling).enabled }}{{ include "sluice.checkAutoscaling" . }}{{ end }}
 {{- include "sluice.checkTurnTLS" . }}
 {{- include "sluice.checkStreamPorts" . }}

@@ -47,9 +47,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- .Values.image.repository }}:{{ $tag | default .Chart.AppVersion }}
 {{- end }}
 
+{{- /* "true" if the chart creates the service account. The role of media.externalIP must not go to the default one. */ -}}
+{{- define "sluice.createsServiceAccount" -}}
+{{ if or (.Values.serviceAccount).create (and .Values.media.externalIP (not (.Values.serviceAccount).name)) }}true{{ end }}
+{{- end }}
+
 {{- /* Empty: the namespace's default account. */ -}}
 {{- define "sluice.serviceAccount" -}}
-{{- with .Values.serviceAccount }}{{ .name | default (ternary "" (include "sluice.name" $) (empty .create)) }}{{ end }}
+{{ (.Values.serviceAccount).name | default (ternary "" (include "sluice.name" .) (empty (include "sluice.createsServiceAccount" .))) }}
 {{- end }}
 
 {{- /* The number of voters in a cluster of the given size, as votersFor in cluster/reconcile.go. */ -}}

@@ -29,7 +29,7 @@
 {{- /* The keys of config that the chart overrides, each with what to do instead, as YAML. */ -}}
 {{- define "sluice.managedKeys" -}}
 admin: the admin port is always 9090
-advertise: use media.addresses or media.expose
+advertise: use media.externalIP, media.addresses or media.expose
 bootstrap-expect: use bootstrapExpect
 cluster: use cluster.port and cluster.domain
 cluster-ca: use cluster.caSecret
@@ -127,7 +127,9 @@ a pod that restarts during an upgrade reads the new file, but keeps its old imag
 - {name: SLUICE_ADMIN, value: "{{ if and (eq .Values.media.expose "hostNetwork") (not .Values.serviceMonitor.enabled) }}127.0.0.1{{ end }}:9090"}
 - {name: SLUICE_MEDIA, value: "{{ $media }}"}
 - {name: SLUICE_TURN, value: "{{ if include "sluice.isTurnOff" . }}off{{ else }}{{ $media }}{{ end }}"}
-{{- if not .Values.media.addresses }}
+{{- if .Values.media.externalIP }}
+- {name: SLUICE_ADVERTISE, value: "kubernetes:$(K8S_NODE)"}
+{{- else if not .Values.media.addresses }}
 - {name: SLUICE_ADVERTISE, value: {{ ternary "$(POD_IP)" "$(HOST_IP)" (eq .Values.media.expose "podIP") }}}
 {{- end }}
 {{- with .Values.nodeURL }}

@@ -24,7 +24,7 @@ The recordings of a pod that the autoscaler removes are unavailable until it ret
 The autoscaler may remove a pod every 30 minutes, so several drain at once if a drain takes all of drainSeconds.
 {{- end }}
 {{- if .Values.media.addresses }}
-With autoscaling, media.addresses must list every Kubernetes node that may be added: a pod on another one does not start.
+With autoscaling, media.addresses must list every Kubernetes node that may be added: a pod on another one does not start. media.externalIP needs no list.
 {{- end }}
 {{- end }}
 

@@ -30,14 +30,16 @@ spec:
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         checksum/config: {{ list (include "sluice.config" .) .Values.media.addresses | toJson | sha256sum }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- /* These autoscalers judge a machine by the requests of its pods, which say nothing about a running broadcast. */}}
+        {{- $keep := dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "false" "karpenter.sh/do-not-disrupt" "true" }}
+        {{- mergeOverwrite $keep (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       # The drain deadline, which includes the shutdown delay, plus time to close the remaining sessions.
       terminationGracePeriodSeconds: {{ add (include "sluice.drainSeconds" .) 30 }}
       {{- with include "sluice.serviceAccount" . }}
       serviceAccountName: {{ . | quote }}
       {{- end }}
-      automountServiceAccountToken: false
+      automountServiceAccountToken: {{ not (empty .Values.media.externalIP) }}
       # Kubernetes would set SLUICE_PORT and others for a Service named sluice.
       enableServiceLinks: false
       {{- if $hostNetwork }}
