@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 // clockTick is the unit of times in /proc: USER_HZ is 100 on every architecture
@@ -84,7 +86,7 @@ func (u *usage) addTree(proc procfs.FS, pid int) error {
 // hasExited reports whether err means that a process has exited: its files are missing
 // or empty, or it exited after one of them was opened.
 func hasExited(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, procfs.ErrFileParse) || errors.Is(err, syscall.ESRCH)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, procfs.ErrFileParse) || errno.Is(err, syscall.ESRCH)
 }
 
 // add adds the usage of one process. The memory of an exiting process counts as 0.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
@@ -217,7 +218,7 @@ func (b *batch) countFailure(err error, to *endpoint, datagrams int) {
 
 // isSocketFull reports whether err means that the socket cannot accept more data.
 func isSocketFull(err error) bool {
-	return errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ENOBUFS) || errors.Is(err, os.ErrDeadlineExceeded)
+	return errno.Is(err, syscall.EAGAIN) || errno.Is(err, syscall.ENOBUFS) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // PacketWriter is the sending half of a media socket. A write must not wait for a full

@@ -46,7 +46,7 @@ func (g *Gateway) logStart() {
 		return
 	}
 	if _, err := g.ffmpeg.Path(); err != nil && g.cfg.missesFFmpeg() {
-		g.log.Warn(ffmpeg.Consequences, "do", ffmpeg.Remedy, "error", err) //nolint:sloglint // a constant that the doctors share
+		g.log.Warn(ffmpeg.Consequences, "do", ffmpeg.RemedyFor(err), "error", err) //nolint:sloglint // a constant that the doctors share
 	}
 	if source := g.cfg.hlsjsSource(); source != hlsjs.Embedded {
 		g.log.Info("hls.js is not embedded", "effect", hlsjs.Describe(source))

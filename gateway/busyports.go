@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,12 +12,13 @@ import (
 	"syscall"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 // busyPorts lists every setting whose port is in use, if that is why the node has not started.
 // Otherwise a second node on a machine would fail once for each. The node's sockets must be closed.
 func (c *Config) busyPorts(cause error) error {
-	if !errors.Is(cause, syscall.EADDRINUSE) {
+	if !errno.Is(cause, syscall.EADDRINUSE) {
 		return nil
 	}
 	host, _, _ := splitAddress(c.HTTP) // Check has parsed both
@@ -49,5 +49,5 @@ func (c *Config) isBusy(p doctor.Port) bool {
 	if err == nil {
 		_ = socket.Close() // it was not used
 	}
-	return errors.Is(err, syscall.EADDRINUSE)
+	return errno.Is(err, syscall.EADDRINUSE)
 }

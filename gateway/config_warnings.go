@@ -4,10 +4,10 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/url"
-	"runtime"
 	"slices"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
 )
@@ -88,12 +88,9 @@ func (c *Config) readableFileWarnings() []doctor.Result {
 }
 
 func permissionWarnings(files []string, bit fs.FileMode, seen, command string) []doctor.Result {
-	if runtime.GOOS == "windows" { // its file modes do not reflect access control
-		return nil
-	}
 	var warnings []doctor.Result
 	for _, path := range files {
-		if info := statRegular(path); info != nil && info.Mode()&bit != 0 {
+		if info := statRegular(path); info != nil && osfile.HasPermission(info, bit) {
 			warnings = append(warnings, doctor.Result{Verdict: doctor.Warning, Target: path, Seen: seen, Remedy: command + path})
 		}
 	}

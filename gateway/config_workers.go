@@ -50,13 +50,13 @@ func (c *Config) examineFFmpeg(ctx context.Context) []doctor.Result {
 	if c.expectsFFmpeg() {
 		failure = doctor.Fault
 	} else if _, err := tool.Path(); err != nil && c.missesFFmpeg() {
-		return []doctor.Result{{Verdict: doctor.Warning, Seen: ffmpeg.Consequences, Remedy: ffmpeg.Remedy}}
+		return []doctor.Result{{Verdict: doctor.Warning, Seen: ffmpeg.Consequences, Remedy: ffmpeg.RemedyFor(err)}}
 	} else if err != nil {
 		return []doctor.Result{{Verdict: doctor.OK, Seen: "not in use, so this node has no transcoding, AAC encoder, mixes or thumbnails, and cannot convert audio from RTMP and SRT"}}
 	}
 	info, err := tool.Probe(ctx)
 	if err != nil {
-		return []doctor.Result{{Verdict: failure, Seen: err.Error(), Remedy: ffmpeg.Remedy}}
+		return []doctor.Result{{Verdict: failure, Seen: err.Error(), Remedy: ffmpeg.RemedyFor(err)}}
 	}
 	results := []doctor.Result{{Verdict: doctor.OK, Target: info.Path, Seen: "version " + info.Version + "; " + encoder.DescribeEncoders(info)}}
 	local, err := encoder.New(tool, c.encoder("", nil))

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
@@ -83,7 +84,7 @@ func writeChunk(w io.Writer, h *chunkHeader, dir string, from map[string]int64) 
 }
 
 func writeChunkEntry(out *tar.Writer, path string, offset, size int64) error {
-	f, err := os.Open(path)
+	f, err := osfile.Open(path)
 	if err != nil {
 		return err
 	}

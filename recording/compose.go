@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/finisher"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
@@ -177,13 +178,13 @@ func (a *Archive) render(ctx context.Context, e *entry, m *Manifest) (Composite,
 	if err != nil {
 		return Composite{}, err
 	}
-	f, err := os.Open(out.Path)
+	f, err := osfile.Open(out.Path)
 	if err != nil {
 		return Composite{}, err
 	}
 	seal, err := finisher.SealOf(f)
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(out.Path, filepath.Join(e.dir, compositeFile)) // saving the manifest syncs the directory
+		err = osfile.Rename(out.Path, filepath.Join(e.dir, compositeFile)) // saving the manifest syncs the directory
 	}
 	return Composite{
 		State: CompositeReady, Progress: 1, File: compositeFile, Bytes: seal.Bytes, SHA256: seal.SHA256, Chain: seal.Chain,

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
@@ -56,7 +56,7 @@ func salvageRoom(dir string) string {
 			return head.Room
 		}
 	}
-	f, err := os.Open(filepath.Join(dir, manifestFile))
+	f, err := osfile.Open(filepath.Join(dir, manifestFile))
 	if err != nil {
 		return ""
 	}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 const thumbnailType = "image/jpeg"
@@ -133,7 +135,7 @@ func (a *Archive) openPart(ctx context.Context, m *Manifest, n int, kind fileKin
 }
 
 func openLocal(name string) (content io.ReadSeekCloser, size int64, err error) {
-	f, err := os.Open(name)
+	f, err := osfile.Open(name)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
@@ -165,7 +165,7 @@ func (a *Archive) transfer(ctx context.Context, e *entry) error {
 	a.cfg.Log.Warn("spool files were not transferred and become a separate recording", "recording", r.ID, "room", r.Room, "id", id)
 	r.separate(id)
 	own := &entry{dir: filepath.Join(a.cfg.Dir, id), record: r, since: time.Now()}
-	if err := os.Rename(e.dir, own.dir); err != nil {
+	if err := osfile.Rename(e.dir, own.dir); err != nil {
 		return fmt.Errorf("recording: %w", err)
 	}
 	a.table.change(func() { a.table.insert(own) })
@@ -179,7 +179,7 @@ func sendSpoolFiles(ctx context.Context, to Successor, dir string, m Manifest) e
 		return err
 	}
 	for _, name := range names {
-		f, err := os.Open(name)
+		f, err := osfile.Open(name)
 		if err != nil {
 			return fmt.Errorf("recording: %w", err)
 		}

@@ -29,14 +29,12 @@ func (l *loader) load() error {
 		dir := filepath.Join(l.cfg.Dir, found.Name())
 		switch id, gone := strings.CutSuffix(found.Name(), deletedSuffix); {
 		case !isValidID(id):
-			continue
 		case gone:
-			err = os.RemoveAll(dir)
+			l.table.leftovers.remove(dir)
 		default:
-			err = l.recover(id, dir)
-		}
-		if err != nil {
-			l.cfg.Log.Error("a recording cannot be read; sluice recording export may save its media", "dir", dir, "err", err)
+			if err := l.recover(id, dir); err != nil {
+				l.cfg.Log.Error("a recording cannot be read; sluice recording export may save its media", "dir", dir, "err", err)
+			}
 		}
 	}
 	return nil

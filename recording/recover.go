@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/spool"
@@ -177,7 +178,7 @@ func (a *Archive) recoverBackup(ctx context.Context, b *storedBackup) error {
 	if err := r.save(filepath.Join(unfinished, manifestFile)); err != nil {
 		return err
 	}
-	if err := os.Rename(unfinished, dir); err != nil {
+	if err := osfile.Rename(unfinished, dir); err != nil {
 		return err
 	}
 	e := &entry{dir: dir, record: r, since: time.Now(), holds: 1} // no job may announce a later state first
@@ -228,7 +229,7 @@ func moveMissingSpools(from, to string) error {
 	for _, path := range paths {
 		target := filepath.Join(to, filepath.Base(path))
 		if _, err = os.Stat(target); errors.Is(err, os.ErrNotExist) {
-			err = os.Rename(path, target)
+			err = osfile.Rename(path, target)
 		}
 		if err != nil {
 			return err

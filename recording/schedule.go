@@ -112,7 +112,7 @@ func (s *scheduler) run(ctx context.Context) {
 		s.enforceLimits(time.Now())
 		changed, busy := s.startJobs(ctx, time.Now())
 		var poll <-chan time.Time
-		if busy {
+		if s.table.leftovers.sweep(time.Now()) || busy {
 			poll = time.After(pollInterval)
 		}
 		select {

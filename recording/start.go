@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/spool"
 	"github.com/sluicemedia/sluice/sfu"
@@ -167,7 +168,7 @@ func (a *Archive) prepare(e *entry) error {
 	if err == nil {
 		err = spool.SyncDir(a.cfg.Dir)
 	}
-	if errors.Is(err, syscall.ENOSPC) {
+	if errno.Is(err, syscall.ENOSPC) {
 		return ErrNoSpace
 	}
 	if err != nil {

@@ -13,12 +13,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
 // entryTable holds the recordings of an archive in memory and keeps their directories up to date.
 type entryTable struct {
-	log *slog.Logger
+	log       *slog.Logger
+	leftovers *leftovers
 
 	mu      sync.Mutex        // guards the fields below and the entries
 	entries map[string]*entry // by id
@@ -34,6 +36,7 @@ type entryTable struct {
 func newEntryTable(log *slog.Logger) *entryTable {
 	return &entryTable{
 		log: log, entries: make(map[string]*entry), order: make(index), active: make(map[*entry]bool), changed: make(chan struct{}),
+		leftovers:    &leftovers{log: log, retryAt: map[string]time.Time{}},
 		deletedBytes: map[reason]int64{reasonExpired: 0, reasonOrdered: 0, reasonEvicted: 0, reasonSuperseded: 0},
 	}
 }
@@ -248,15 +251,16 @@ func (t *entryTable) stopRecorder(e *entry, cause recorder.Cause) {
 // remove deletes a recording's directory. It renames the directory first, so that a
 // crash leaves either the whole recording or none of it.
 func (t *entryTable) remove(e *entry) error {
-	err := os.Rename(e.dir, e.dir+deletedSuffix)
+	err := osfile.Rename(e.dir, e.dir+deletedSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		err = os.RemoveAll(e.dir) // the rename may fail on a full disk
 		if err != nil {
 			return fmt.Errorf("recording: %w", err)
 		}
 	}
+	t.leftovers.remove(e.dir + deletedSuffix)
 	t.forget(e)
-	return os.RemoveAll(e.dir + deletedSuffix)
+	return nil
 }
 
 // removeObsoleteFiles removes the local files that the saved state no longer needs.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // IdentityConfig selects the source of a node's certificate: a CA file with its private
@@ -265,7 +266,7 @@ func (c *IdentityConfig) loadFiles() (*credentials, error) {
 
 // warnIfWorldReadable logs a warning if all users can read a private key file.
 func (id *Identity) warnIfWorldReadable(file string) {
-	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o004 != 0 {
+	if info, err := os.Stat(file); err == nil && osfile.HasPermission(info, 0o004) {
 		id.log.Warn("a cluster private key is world-readable; use mode 0600", "file", file)
 	}
 }

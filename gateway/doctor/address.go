@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/advice"
 )
 
 // sharedSpace is the address range for carrier-grade NAT (RFC 6598).
@@ -46,7 +48,7 @@ func checkAddresses(ctx context.Context, n *Node) []Result {
 	case len(n.Addresses) > 0 && allLoopback(n.Addresses):
 		return []Result{fault("use --media 0.0.0.0:"+mediaPort(n)+", even behind a proxy on this machine: media does not pass through the proxy", "clients are told to send media to %s, which is their own loopback address", advertised)}
 	case len(n.Addresses) == 0:
-		return []Result{fault("set --advertise; ip address lists the addresses of this machine", "there is no address to advertise to clients")}
+		return []Result{fault("set --advertise; "+advice.Local.ListAddresses()+" lists the addresses of this machine", "there is no address to advertise to clients")}
 	}
 	began := time.Now()
 	if seen, server, err := n.reflexiveAddr(ctx); err == nil {
@@ -126,7 +128,7 @@ const minMTU = 1280
 func checkMTU(_ context.Context, n *Node) []Result {
 	all, err := net.Interfaces()
 	if err != nil {
-		return []Result{unjudged("list them with ip link", "interfaces cannot be listed: %v", err)}
+		return []Result{unjudged("list them with "+advice.Local.ListInterfaces(), "interfaces cannot be listed: %v", err)}
 	}
 	var faults []Result
 	least := 0
@@ -138,7 +140,7 @@ func checkMTU(_ context.Context, n *Node) []Result {
 			least = i.MTU
 		}
 		if i.MTU < minMTU {
-			faults = append(faults, fault(fmt.Sprintf("ip link set dev %s mtu 1500 (at least %d)", i.Name, minMTU),
+			faults = append(faults, fault(fmt.Sprintf("%s (at least %d)", advice.Local.SetMTU(i.Name, 1500), minMTU),
 				"packets over %d bytes do not fit: clients connect but receive no media", i.MTU).withTarget(i.Name))
 		}
 	}
@@ -146,7 +148,7 @@ func checkMTU(_ context.Context, n *Node) []Result {
 		return faults
 	}
 	if least == 0 {
-		return []Result{unjudged("list the addresses with ip address", "no interface of this machine has an advertised address")}
+		return []Result{unjudged("list the addresses with "+advice.Local.ListAddresses(), "no interface of this machine has an advertised address")}
 	}
 	return []Result{pass("packets of %d bytes fit", least)}
 }

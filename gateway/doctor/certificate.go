@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/advice"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
@@ -60,7 +61,7 @@ func evaluateCertificate(chain []*x509.Certificate, host, file string, now time.
 	case now.After(leaf.NotAfter):
 		return fault(renew, "the certificate of %s expired on %s", names, formatTime(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
-		return fault("check the clock with timedatectl; if it is right, wait or get a certificate that is valid now",
+		return fault("check the clock with "+advice.Local.CheckClock()+"; if it is right, wait or get a certificate that is valid now",
 			"the certificate of %s is not valid before %s", names, formatTime(leaf.NotBefore))
 	case host != "" && leaf.VerifyHostname(host) != nil:
 		if _, err := netip.ParseAddr(host); err == nil { // few authorities certify addresses

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/advice"
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 // checkConfig reports the configuration errors that prevent the node from starting.
@@ -39,7 +42,7 @@ func checkAccess(_ context.Context, n *Node) []Result {
 	case (!n.Exposed || n.MediaOnly) && !n.Proxied:
 		return []Result{pass("no token is required, and only this machine can connect")}
 	default:
-		return []Result{warning(`echo "$(openssl rand -hex 16) * publish,subscribe" > keys.txt && sluice --auth-token-file keys.txt`,
+		return []Result{warning(advice.Local.RequireKey(),
 			"no authentication is configured: any client that reaches the node can publish, play and end rooms")}
 	}
 }
@@ -53,7 +56,7 @@ func checkPorts(ctx context.Context, n *Node) []Result {
 		began := time.Now()
 		target := "--" + p.Setting + " " + p.Address + " (" + strings.ToUpper(p.Network) + ")"
 		err := p.open(ctx)
-		if errors.Is(err, syscall.EADDRINUSE) && nodeRunning == "" {
+		if errno.Is(err, syscall.EADDRINUSE) && nodeRunning == "" {
 			nodeRunning = "no"
 			if isNodeRunning(ctx, n.Local) {
 				nodeRunning = "yes"
@@ -86,26 +89,22 @@ func (p *Port) evaluate(err error, nodeRunning bool) Result {
 	switch {
 	case err == nil:
 		return pass("free")
-	case errors.Is(err, syscall.EADDRINUSE) && nodeRunning:
+	case errno.Is(err, syscall.EADDRINUSE) && nodeRunning:
 		return pass("in use, and a node is running here")
-	case errors.Is(err, syscall.EADDRINUSE):
-		list := "ss -lntp"
-		if p.Network == "udp" {
-			list = "ss -lnup"
-		}
+	case errno.Is(err, syscall.EADDRINUSE):
 		if p.Spare {
 			return warning("set --"+p.Setting+" to another port or to off", "another process uses the port; the node runs without it")
 		}
-		return fault(fmt.Sprintf("find the process with %s 'sport = :%s' and stop it, or set --%s to another port", list, port, p.Setting),
+		return fault(fmt.Sprintf("find the process with %s and stop it, or set --%s to another port", advice.Local.FindListener(p.Network, port), p.Setting),
 			"another process uses the port")
-	case errors.Is(err, syscall.EACCES):
-		return fault("setcap cap_net_bind_service=+ep /usr/local/bin/sluice; with systemd AmbientCapabilities=CAP_NET_BIND_SERVICE",
-			"binding a port below 1024 requires privileges")
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errno.Is(err, syscall.EACCES):
+		cause, remedy := advice.Local.ForbiddenPort(p.Network)
+		return fault(remedy, "%s", cause)
+	case errno.Is(err, syscall.EADDRNOTAVAIL):
 		return fault(fmt.Sprintf("use --%s 0.0.0.0:%s, and set --advertise to the address that clients can reach", p.Setting, port),
 			"this machine has no such address")
 	default:
-		return fault(fmt.Sprintf("set --%s to an address of this machine; ip address lists them", p.Setting), "%s", shortError(err))
+		return fault(fmt.Sprintf("set --%s to an address of this machine; %s lists them", p.Setting, advice.Local.ListAddresses()), "%s", shortError(err))
 	}
 }
 

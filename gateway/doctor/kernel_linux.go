@@ -17,14 +17,6 @@ func fileLimit() (uint64, error) {
 	return l.Cur, err
 }
 
-func freeSpace(dir string) (uint64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, err
-	}
-	return s.Bavail * uint64(s.Bsize), nil
-}
-
 // checkClock asks the kernel whether the clock is synchronized. It contacts no time
 // server; Visit compares the clock with that of a node.
 func checkClock(_ context.Context, n *Node) []Result {

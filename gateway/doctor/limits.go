@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/advice"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/resource"
 )
 
@@ -30,6 +33,8 @@ func checkFileLimit(context.Context, *Node) []Result {
 	limit, err := fileLimit()
 	const remedy = "LimitNOFILE=1048576 in the systemd unit; docker run --ulimit nofile=1048576; ulimit -n 1048576 in a shell"
 	switch {
+	case errors.Is(err, errors.ErrUnsupported):
+		return nil
 	case err != nil:
 		return []Result{unjudged("check it with ulimit -n", "the limit on open files cannot be read: %v", err)}
 	case limit < minFiles:
@@ -42,6 +47,9 @@ func checkFileLimit(context.Context, *Node) []Result {
 }
 
 func checkMemory(context.Context, *Node) []Result {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
 	limit, by, err := memoryLimit("/proc", "/sys/fs/cgroup")
 	switch {
 	case err != nil:
@@ -82,11 +90,11 @@ func memoryLimit(proc, groups string) (limit uint64, by string, err error) {
 // checkDiskSpace checks the free space in the --data directory.
 func checkDiskSpace(_ context.Context, n *Node) []Result {
 	at := nearestExistingDir(n.Data)
-	free, err := freeSpace(at)
-	remedy := fmt.Sprintf("free some space (du -xh %s | sort -h | tail), or choose another --data", at)
+	bytes, known := diskspace.Free(at)
+	free, remedy := uint64(bytes), fmt.Sprintf("free some space (%s), or choose another --data", advice.Local.FindLargeFiles(at))
 	switch {
-	case err != nil:
-		return []Result{unjudged("df -h "+at, "the free space of %s cannot be read: %v", at, err)}
+	case !known:
+		return []Result{unjudged(advice.Local.ShowFreeSpace(at), "the free space of %s cannot be read", at)}
 	case free < minDiskSpace:
 		return []Result{fault(remedy, "%s has %s left: rooms and keys cannot be stored", at, formatSize(free))}
 	case free < lowDiskSpace:
@@ -104,7 +112,7 @@ func checkFsync(_ context.Context, n *Node) []Result {
 	for range 3 {
 		began := time.Now()
 		if err := syncedWrite(at); err != nil {
-			return []Result{fault(fmt.Sprintf("chown -R sluice %s, or choose another --data; run sluice doctor as the same user as the node", at),
+			return []Result{fault(advice.Local.AllowWriting(at)+", or choose another --data; run sluice doctor as the same user as the node",
 				"%s cannot be written to: %s", at, pathErrorText(err))}
 		}
 		if took := time.Since(began); best < 0 || took < best {
@@ -114,7 +122,7 @@ func checkFsync(_ context.Context, n *Node) []Result {
 			break
 		}
 	}
-	const remedy = "put --data on a local disk: network and SD storage are often slow; iostat -x 1 shows how busy it is"
+	remedy := "put --data on a local disk: network and SD storage are often slow; " + advice.Local.ShowDiskLoad() + " shows how busy it is"
 	switch {
 	case best >= hungSync:
 		return []Result{fault(remedy, "%s takes %s for a write: other nodes will consider this one dead", at, best.Round(time.Millisecond))}

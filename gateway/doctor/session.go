@@ -17,6 +17,9 @@ import (
 	"time"
 
 	"github.com/pion/stun/v4"
+
+	"github.com/sluicemedia/sluice/internal/base/advice"
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 // probe is a session that is opened to check the SDP answer and the network paths. It
@@ -386,10 +389,10 @@ func tryEach(list []netip.AddrPort, try func(netip.AddrPort) Result) []Result {
 // isUnreachable reports whether this machine could not even send, for example for lack
 // of IPv6.
 func isUnreachable(err error) bool {
-	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
+	return errno.Is(err, syscall.ENETUNREACH) || errno.Is(err, syscall.EHOSTUNREACH) || errno.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-func isConnRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
+func isConnRefused(err error) bool { return errno.Is(err, syscall.ECONNREFUSED) }
 
 // probeSizes are UDP payload sizes in descending order: first those that fill the
 // packets of common links, then those that media needs.
@@ -417,7 +420,7 @@ func checkPathMTU(ctx context.Context, at netip.AddrPort, p *probe) Result {
 	}
 	answers, err := exchange(ctx, c, net.UDPAddrFromAddrPort(at), requests...)
 	if err != nil {
-		return fault("look for a tunnel on the path and set its MTU: ip link set dev NAME mtu 1280",
+		return fault("look for a tunnel on the path and set its MTU: "+advice.Local.SetMTU("NAME", 1280),
 			"small packets arrive, but none of %d bytes: clients connect but receive no video", probeSizes[len(probeSizes)-1]).withDuration(began)
 	}
 	for i, size := range probeSizes {
@@ -425,7 +428,7 @@ func checkPathMTU(ctx context.Context, at netip.AddrPort, p *probe) Result {
 			continue
 		}
 		if size < 1232 { // the UDP payload that any IPv6 link carries; media packets are sized for it
-			return fault("look for a tunnel on the path and set its MTU to 1280 or more: ip link set dev NAME mtu 1280",
+			return fault("look for a tunnel on the path and set its MTU to 1280 or more: "+advice.Local.SetMTU("NAME", 1280),
 				"datagrams of %d bytes arrive, but none of %d: clients connect but receive no video", size, probeSizes[i-1]).withDuration(began)
 		}
 		return pass("datagrams of %d bytes arrive%s", size, caveat).withDuration(began)

@@ -15,6 +15,8 @@ import (
 	"github.com/pion/logging"
 	"github.com/pion/stun/v4"
 	"github.com/pion/turn/v5"
+
+	"github.com/sluicemedia/sluice/internal/base/advice"
 )
 
 // maxServers limits how many ICE servers one server can make doctor contact.
@@ -246,6 +248,6 @@ func (s *iceServer) firewallRemedy() string {
 	if s.transport == "udp" {
 		network = "udp"
 	}
-	return fmt.Sprintf("check that it is running (ss -ln 'sport = :%s') and that the firewall of %s allows %s port %s: ufw allow %s/%s",
-		s.port, s.host, strings.ToUpper(network), s.port, s.port, network)
+	return fmt.Sprintf("check that it is running (%s) and that the firewall of %s allows %s port %s: %s",
+		advice.Local.FindListener(network, s.port), s.host, strings.ToUpper(network), s.port, advice.Local.OpenPort(network, s.port))
 }

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/advice"
 )
 
 // Target describes the server that Visit checks.
@@ -40,6 +42,7 @@ type remoteCheck struct {
 	storage    string // URL of the list of stored video; likewise
 	player     string // URL of a player page; likewise
 	me         string // URL of the caller's and the node's description; likewise
+	node       string // URL of the node that responds; likewise
 	ownRoom    bool   // the room was generated
 	viewer     bool   // the URL is a WHEP endpoint
 	client     *http.Client
@@ -66,6 +69,7 @@ func Visit(ctx context.Context, t Target) (*Report, error) {
 		if v.rooms != "" {
 			v.report.add("rooms", time.Now(), v.roomWarnings(ctx)...)
 			v.report.add("storage", time.Now(), v.storageWarnings(ctx)...)
+			v.report.add("config", time.Now(), v.reloadWarning(ctx)...)
 			v.report.add("ffmpeg", time.Now(), v.nodeFFmpeg(ctx)...)
 			v.report.add("hlsjs", time.Now(), v.playerHLSJS(ctx)...)
 		}
@@ -106,7 +110,7 @@ func (v *remoteCheck) resolveEndpoints() error {
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
 	v.rooms, v.me, v.player = base+"/v1/rooms", base+"/v1/me", base+"/embed/"+url.PathEscape(room)
-	v.storage = base + "/v1/storage"
+	v.storage, v.node = base+"/v1/storage", base+"/v1/nodes/self"
 	if !v.ownRoom {
 		v.whip += "/" + name // a separate publication, so that a live one is not replaced
 	}
@@ -160,7 +164,7 @@ func (v *remoteCheck) checkReachable(ctx context.Context) bool {
 		case isUnreachable(err) && len(v.addresses) > 1:
 			r = unjudged("", "no route from this machine: %s", shortError(err))
 		case isConnRefused(err):
-			r = fault(fmt.Sprintf("check the listener on the server (ss -lntp 'sport = :%s'): --http needs an address that other machines can reach, not 127.0.0.1", v.port()), "connection refused")
+			r = fault(fmt.Sprintf("check the listener on the server (%s): --http needs an address that other machines can reach, not 127.0.0.1", advice.Local.FindListener("tcp", v.port())), "connection refused")
 		default:
 			r = fault(fmt.Sprintf("open TCP port %s on the server (ufw allow %s/tcp) and in the provider's firewall", v.port(), v.port()), "%s", describeTimeout(err))
 		}
@@ -272,7 +276,7 @@ func evaluateDate(text string, now time.Time, took time.Duration) Result {
 		return unjudged("compare date -u on both machines", "the server sends no valid Date header")
 	}
 	off := date.Sub(now.Add(-took / 2)).Round(time.Second)
-	const remedy = "run timedatectl set-ntp true on the machine whose clock is wrong"
+	remedy := "run " + advice.Local.SyncClock() + " on the machine whose clock is wrong"
 	switch distance := off.Abs(); {
 	case distance > clockFault:
 		return fault(remedy, "the server's clock and that of this machine are %s apart: tokens and TURN credentials are refused", distance)

@@ -24,12 +24,15 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/advice"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 )
 
@@ -152,8 +155,9 @@ func (s *Ports) explain(err error, want netip.AddrPort) error {
 			return fmt.Errorf("%w: this node has %s already; write the same address in both places, and they share the port", err, p.addr)
 		}
 	}
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w: another node on this machine? ss -lntp 'sport = :%d' shows the process; stop it or use another port", err, want.Port())
+	if errno.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w: another node on this machine? %s shows the process; stop it or use another port",
+			err, advice.Local.FindListener("tcp", strconv.Itoa(int(want.Port()))))
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/base/printable"
 	"github.com/sluicemedia/sluice/internal/room/compose"
 	"github.com/sluicemedia/sluice/recording"
@@ -48,7 +49,7 @@ func composeRecording(ctx context.Context, out *strings.Builder, cmd composeCmd,
 		},
 	})
 	if err == nil {
-		err = os.Rename(result.Path, cmd.To)
+		err = osfile.Rename(result.Path, cmd.To)
 	}
 	if err == nil {
 		fmt.Fprintf(out, "%s: %dx%d, %s\n", cmd.To, result.Width, result.Height, millis(result.Duration))

@@ -18,6 +18,8 @@ import (
 	"text/template"
 
 	"golang.org/x/net/idna"
+
+	"github.com/sluicemedia/sluice/internal/base/advice"
 )
 
 // initCmd holds the argument of `sluice init`.
@@ -45,6 +47,17 @@ func (s site) Network() string {
 		return netip.PrefixFrom(ip, 24).Masked().String()
 	}
 	return "192.168.1.0/24"
+}
+
+// System returns the system whose commands the templates recommend.
+func (site) System() advice.System { return advice.Local }
+
+// OtherURL returns the URL, or "" if commands use it by default.
+func (s site) OtherURL() string {
+	if s.URL == "http://127.0.0.1:8080" {
+		return ""
+	}
+	return s.URL
 }
 
 // parseSite accepts HOST, HOST:PORT, or a URL without a path.

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // clipCmd holds the flags of `sluice rooms dvr clip`.
@@ -106,7 +108,7 @@ func createComplete(name string, mode os.FileMode, content io.Reader) (size int6
 	if err := checkAbsent(name); err != nil {
 		return 0, err
 	}
-	return size, os.Rename(f.Name(), name)
+	return size, osfile.Rename(f.Name(), name)
 }
 
 func checkAbsent(name string) error {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/matroska"
 	"github.com/sluicemedia/sluice/recording/mp4"
@@ -100,7 +101,7 @@ func (a *assembly) write(ctx context.Context, files []*spool.File, dir string) e
 		return fmt.Errorf("finisher: %d spool files in one part", len(files))
 	}
 	for i, f := range files {
-		source, err := os.Open(f.Name)
+		source, err := osfile.Open(f.Name)
 		if err != nil {
 			return fmt.Errorf("finisher: %w", err)
 		}

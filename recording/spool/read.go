@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/matroska"
 )
@@ -99,7 +100,7 @@ func Read(ctx context.Context, name string) (*File, error) { return ReadMetered(
 // ReadMetered is like Read, but tells onFrames, unless that is nil, how many frames each cluster has
 // added. It stops with the first error of onFrames.
 func ReadMetered(ctx context.Context, name string, onFrames func(count int) error) (*File, error) {
-	file, err := os.Open(name)
+	file, err := osfile.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
 	}
@@ -143,7 +144,7 @@ func (f *File) countFrames() (count int) {
 
 // ReadHead reads only the head of a file.
 func ReadHead(name string) (Head, error) {
-	file, err := os.Open(name)
+	file, err := osfile.Open(name)
 	if err != nil {
 		return Head{}, fmt.Errorf("spool: %w", err)
 	}

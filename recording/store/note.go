@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // NoteSuffix is appended to a file's name to form the name of its note, which records
@@ -48,7 +49,7 @@ func parseNote(data []byte) (*note, error) {
 
 // readNote returns the note of a file, or an error if it is missing or invalid.
 func readNote(file string) (*note, error) {
-	f, err := os.Open(file + NoteSuffix)
+	f, err := osfile.Open(file + NoteSuffix)
 	if err != nil {
 		return nil, err
 	}

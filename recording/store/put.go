@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
@@ -128,7 +129,7 @@ type job struct {
 
 // attempt makes one attempt to upload the file.
 func (j *job) attempt(ctx context.Context) (Object, error) {
-	f, err := os.Open(j.File)
+	f, err := osfile.Open(j.File)
 	if err != nil {
 		return Object{}, fileError{err}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 var errCredentials = errors.New("load the credentials")
@@ -45,7 +47,7 @@ func Diagnose(err error) Cause {
 		return Cause{"refused", "the topic accepts no event: turn off its schema validation, or raise its max.message.bytes"}
 	case fromBroker:
 		return Cause{brokerErr.Message, "check the topic's replicas and the broker's log"}
-	case isAny(err, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET):
+	case isAny(err, io.EOF, io.ErrUnexpectedEOF), errno.Is(err, syscall.ECONNRESET):
 		return Cause{"connection closed", "check whether the broker requires --kafka-tls or --kafka-sasl, and the credentials"}
 	case fromNetwork, isAny(err, context.DeadlineExceeded, kgo.ErrRecordRetries):
 		return Cause{"unreachable", "check --kafka-brokers and --kafka-tls, and that this node can reach the brokers' advertised.listeners"}

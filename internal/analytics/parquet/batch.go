@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/atomicfile"
 	"github.com/sluicemedia/sluice/internal/base/diskqueue"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // These limit a batch, and with it the memory that encoding takes.
@@ -96,7 +97,7 @@ func writeBatch(ctx context.Context, outbox string, queue *diskqueue.Queue) (b *
 	if err := atomicfile.SyncDir(w.temp); err != nil {
 		return nil, 0, err
 	}
-	if err := os.Rename(w.temp, w.dir(outbox)); err != nil {
+	if err := osfile.Rename(w.temp, w.dir(outbox)); err != nil {
 		return nil, 0, err
 	}
 	return &w.batch, w.unreadable, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/atomicfile"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // directory is a destination in the file system. Its group may read the files, since queries
@@ -42,7 +43,7 @@ func (d directory) put(ctx context.Context, key, file string) error {
 		temp := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+".tmp")
 		err := errors.Join(copyFile(temp, file), ctx.Err())
 		if err == nil {
-			err = os.Rename(temp, name)
+			err = osfile.Rename(temp, name)
 		}
 		if err != nil {
 			_ = os.Remove(temp) // the next attempt would overwrite it

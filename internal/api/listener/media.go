@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -27,7 +28,7 @@ func ListenMedia(p *ports.Ports, cfg session.Config, log *slog.Logger) (*Media, 
 	for attempt := 1; ; attempt++ {
 		// TCP chooses the port, because its listener is cheaper to discard than a table.
 		tcp, err := p.Listen(ports.ICE, cfg.Media.String())
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if errno.Is(err, syscall.EADDRINUSE) {
 			sessions, udpErr := session.NewTable(cfg, log)
 			if udpErr != nil { // most likely another node
 				return nil, udpErr
@@ -48,7 +49,7 @@ func ListenMedia(p *ports.Ports, cfg session.Config, log *slog.Logger) (*Media, 
 			return &Media{sessions, tcp}, nil
 		}
 		err = errors.Join(err, tcp.Close())
-		if cfg.Media.Port() != 0 || attempt == maxPortAttempts || !errors.Is(err, syscall.EADDRINUSE) {
+		if cfg.Media.Port() != 0 || attempt == maxPortAttempts || !errno.Is(err, syscall.EADDRINUSE) {
 			return nil, err
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // TempSuffix is appended to a file's name to form the name of Write's temporary file.
@@ -41,7 +43,7 @@ func commit(f *os.File, name string, err error) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
+		err = osfile.Rename(f.Name(), name)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))

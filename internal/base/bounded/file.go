@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
@@ -25,7 +25,7 @@ const (
 // rely on the reported size, so it also bounds pipes and devices. Every error
 // names the path.
 func ReadFile(path string, limit int) ([]byte, error) {
-	f, err := os.Open(path) //nolint:gosec // the operator names the file
+	f, err := osfile.Open(path)
 	if err != nil {
 		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 			if absolute, err := filepath.Abs(path); err == nil { // the working directory is often not the expected one

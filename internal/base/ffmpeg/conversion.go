@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 // exitTimeout is how long a child that has closed a pipe may take to exit.
@@ -61,7 +63,7 @@ func (t *Tool) Convert(ctx context.Context, cmd Command, timeouts Timeouts, writ
 
 // explain returns the child's exit status if err came from its exit, and otherwise err.
 func (c *Conversion) explain(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.EPIPE) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errno.Is(err, syscall.EPIPE) {
 		select {
 		case <-c.Done():
 			if exit, ok := errors.AsType[*ExitError](c.Wait()); ok {

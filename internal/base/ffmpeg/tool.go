@@ -32,6 +32,14 @@ const (
 	Remedy       = "install ffmpeg 5.1 or newer, or correct --ffmpeg: docs/transcoding.md#install-ffmpeg"
 )
 
+// RemedyFor returns the remedy for an error of Path or Probe.
+func RemedyFor(err error) string {
+	if errors.Is(err, exec.ErrDot) {
+		return "set --ffmpeg to its full path: a program in the working directory is not run by its name alone"
+	}
+	return Remedy
+}
+
 // Tool is an ffmpeg program and its running children. It is safe for concurrent use.
 type Tool struct {
 	path string

@@ -1,13 +1,14 @@
 package udp
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 
 // Limits of a queue in front of a full socket.
@@ -106,7 +107,7 @@ func (c *Conn) WriteDatagram(b []byte, to netip.AddrPort, local netip.Addr) erro
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.queue) == 0 {
-		if err := c.sender.send(b, to, local); !c.queues || !errors.Is(err, syscall.EAGAIN) {
+		if err := c.sender.send(b, to, local); !c.queues || !errno.Is(err, syscall.EAGAIN) {
 			return err
 		}
 		c.retry = time.AfterFunc(RetryInterval, c.sendQueued)
@@ -130,7 +131,7 @@ func (c *Conn) sendQueued() {
 		if now.Sub(q.since) > MaxWait {
 			c.dropped++
 			c.shared.Add(q.to, 1, now)
-		} else if errors.Is(c.sender.send(c.data[:q.size], q.to, q.local), syscall.EAGAIN) {
+		} else if errno.Is(c.sender.send(c.data[:q.size], q.to, q.local), syscall.EAGAIN) {
 			c.retry.Reset(RetryInterval)
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -131,7 +132,7 @@ func (c *client) publish(app, url string) error {
 	return err
 }
 
-func wasClosed(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) }
+func wasClosed(err error) bool { return errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET) }
 
 // call sends messages and waits for the result of a transaction.
 func (c *client) call(transaction float64, messages ...message) (command, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/datarhei/gosrt/crypto"
 	"github.com/datarhei/gosrt/packet"
 
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -103,7 +104,7 @@ func (s *sender) read(deadline time.Time) (packet.Packet, error) {
 	_ = s.conn.SetReadDeadline(deadline) // if this fails, so does Read
 	for {
 		n, err := s.conn.Read(s.buffer[:])
-		if errors.Is(err, syscall.EMSGSIZE) {
+		if errno.Is(err, syscall.EMSGSIZE) {
 			continue // the kernel has learned the path MTU, and now fragments
 		} else if err != nil {
 			return nil, err

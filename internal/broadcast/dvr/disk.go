@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/base/workset"
 	"github.com/sluicemedia/sluice/recording/store"
 )
@@ -26,7 +28,7 @@ const (
 
 // disk holds this node's chunks, as SERIES/DAY/NAME. It is safe for concurrent use.
 type disk struct {
-	dir     string
+	dir     string // literal, because the names below it begin with those of rooms
 	log     *slog.Logger
 	reads   semaphore
 	changed *workset.Set // folders, as SERIES/DAY, that have gained or lost a closed chunk
@@ -37,7 +39,7 @@ type disk struct {
 }
 
 func newDisk(dir string, log *slog.Logger) *disk {
-	return &disk{dir: dir, log: log, reads: make(semaphore, maxDiskReads), changed: workset.New()}
+	return &disk{dir: osfile.Literal(dir), log: log, reads: make(semaphore, maxDiskReads), changed: workset.New()}
 }
 
 func (d *disk) path(f folder, file string) string {
@@ -124,7 +126,7 @@ func (d *disk) withIndexFile(ctx context.Context, path string, read func(*io.Sec
 }
 
 func withIndexFile(path string, read func(*io.SectionReader) error) error {
-	f, err := os.Open(path) //nolint:gosec // below --dvr-dir, by names that were validated
+	f, err := osfile.Open(path)
 	if err != nil {
 		return err
 	}
@@ -156,7 +158,7 @@ func (d *disk) readMedia(ctx context.Context, s series, c chunk, b []byte, offse
 		return err
 	}
 	defer d.reads.release()
-	f, err := os.Open(d.path(c.folder(s), c.mediaName()))
+	f, err := osfile.Open(d.path(c.folder(s), c.mediaName()))
 	if err != nil {
 		return err
 	}
@@ -236,9 +238,27 @@ func (d *disk) closeChunk(s series, c chunk, indexSize, mediaSize int64) error {
 	}
 	c.bytes = indexSize + mediaSize
 	defer d.noteChange(f)
-	if err := errors.Join(os.Truncate(indexPath, indexSize), os.Truncate(mediaPath, mediaSize), os.Rename(indexPath, d.path(f, c.name()))); err != nil {
+	if err := errors.Join(os.Truncate(indexPath, indexSize), os.Truncate(mediaPath, mediaSize), d.moveIndex(indexPath, d.path(f, c.name()), indexSize)); err != nil {
 		return fmt.Errorf("close a chunk: %w", err)
 	}
+	return nil
+}
+
+// moveIndex renames an index of a size, or else copies it, so that its chunk can be played and deleted.
+// Windows does not rename a file that another program has open. recoverOpen removes the original.
+func (d *disk) moveIndex(from, to string, size int64) error {
+	renameErr := osfile.Rename(from, to)
+	if renameErr == nil {
+		return nil
+	}
+	index, err := readIndexFile(from)
+	if err == nil {
+		err = atomicfile.WriteFile(to, index[:min(size, int64(len(index)))])
+	}
+	if err != nil {
+		return errors.Join(renameErr, err)
+	}
+	d.log.Debug("the index of a chunk was copied", "err", renameErr)
 	return nil
 }
 

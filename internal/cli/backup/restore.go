@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // stagingName is the subdirectory in which a restore is prepared. It also keeps a second one out.
@@ -115,7 +116,7 @@ func suspendRetention(dir string, cfg gateway.Config) (lines []string, err error
 	}
 	path, original := filepath.Join(dir, configName), filepath.Join(dir, originalName)
 	if _, err := os.Stat(original); errors.Is(err, os.ErrNotExist) {
-		if err := os.Rename(path, original); err != nil {
+		if err := osfile.Rename(path, original); err != nil {
 			return nil, err
 		}
 	}
@@ -153,7 +154,7 @@ func install(from, to string) (err error) {
 		if _, err := os.Lstat(target); err == nil {
 			return fmt.Errorf("%q exists, and the backup has a file of that name", name)
 		}
-		if err := os.Rename(filepath.Join(from, name), target); err != nil {
+		if err := osfile.Rename(filepath.Join(from, name), target); err != nil {
 			return err
 		}
 		moved = append(moved, target)

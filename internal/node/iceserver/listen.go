@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/node"
@@ -80,7 +81,7 @@ func Listen(cfg Config) (_ *TURN, err error) {
 func (t *TURN) listenAll(cfg Config, server *turnsrv.Config) error {
 	if cfg.Address != "" {
 		err := t.listenPlain(cfg, server)
-		if errors.Is(err, syscall.EADDRINUSE) && cfg.Optional {
+		if errno.Is(err, syscall.EADDRINUSE) && cfg.Optional {
 			cfg.Log.Warn("no TURN: its port is in use, perhaps by another node; choose another with --turn, or set it to off", "err", err)
 		} else if err != nil {
 			return fmt.Errorf("turn: %w", err)
@@ -110,7 +111,7 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 		packets, err := t.listenUDP(cfg.Env, bound, cfg.Sessions)
 		if err != nil {
 			err = errors.Join(err, tcp.Close())
-			if strings.HasSuffix(cfg.Address, ":0") && attempt < maxPortAttempts && errors.Is(err, syscall.EADDRINUSE) {
+			if strings.HasSuffix(cfg.Address, ":0") && attempt < maxPortAttempts && errno.Is(err, syscall.EADDRINUSE) {
 				continue
 			}
 			return err
