@@ -2819,6 +2819,7 @@ components:
         rooms: { type: integer }
         sessions: { type: integer }
         version: { type: string, description: "The node's release, as `sluice version` prints it. Present only for the node that responds; see `direct`." }
+        reload_error: { type: string, description: "Why the last reload of the configuration failed, so that the previous one applies. Present only after a failure, and for the node that responds." }
         memory:
           type: object
           description: The memory that the node holds for its clients. Present only for the node that responds, and not in lists.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/api/listener"
 	"github.com/sluicemedia/sluice/internal/bridge/dial"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/room/drain"
 )
 
@@ -45,6 +46,18 @@ func (g *Gateway) ReloadOn(load func() (Config, error), signals <-chan os.Signal
 		load: load, signals: signals, loaded: g.cfg, applied: g.cfg, started: &g.cfg,
 		files: g.startupFiles, secrets: g.secrets, certs: g.certs, drainer: g.drainer, dialer: g.dialer, report: g.lastReload.Store, log: g.log,
 	}
+}
+
+// reloadError returns the error of the last reload, or nil.
+func (g *Gateway) reloadError() error {
+	if last := g.lastReload.Load(); last != nil {
+		return last.err
+	}
+	return nil
+}
+
+func (g *Gateway) collectReload(out metrics.Sink) {
+	metrics.Bool(out, "sluice_config_reload_failed", "1 if the last reload of the configuration failed, so that the previous one applies.", g.reloadError() != nil)
 }
 
 func (r *reloader) run(ctx context.Context) {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
@@ -88,6 +90,29 @@ func TestSIGHUP(t *testing.T) {
 	set(unsafe, nil)
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the refusal", func() bool { return log.Count("--open") == 1 })
+}
+
+func TestFailedReloadIsShown(t *testing.T) {
+	t.Parallel()
+	const cause = "line 3 is odd"
+	cfg := fixture.LoopbackConfig(t)
+	started, _, hangup, set := fixture.StartReloadable(t, cfg)
+	n := fixture.AsNode(started)
+	for _, err := range []error{errors.New(cause), nil} {
+		set(cfg, err)
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, fmt.Sprint("the node reports the error ", err), func() bool {
+			return strings.Contains(n.Do(t, "GET", "/v1/nodes/self", nil, "").Body, `"reload_error":"`+cause) == (err != nil)
+		})
+		n.WaitMetric(t, "sluice_config_reload_failed "+map[bool]string{true: "1", false: "0"}[err != nil])
+		report, visitErr := doctor.Visit(t.Context(), doctor.Target{URL: n.LocalURL(), Room: "demo"})
+		if visitErr != nil {
+			t.Fatal(visitErr)
+		}
+		if got := strings.Contains(fmt.Sprint(report.Results), cause); got != (err != nil) {
+			t.Errorf("after the error %v, the doctor reports %+v", err, report.Results)
+		}
+	}
 }
 
 func TestAuthenticationCannotBeLostByAReload(t *testing.T) {

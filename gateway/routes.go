@@ -55,7 +55,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		&control.Recordings{Locate: locate, Service: g.record, Signer: g.access.Files, Sources: g.remotes, Log: g.log},
 		&control.RecordingLinks{Locate: locate, Links: g.access.Links, Service: g.record, BaseURL: g.url},
 		&control.Placement{Locate: locate, Node: g.node, Owner: g.owner, Edges: g.edges, SFU: g.sfu},
-		&control.Cluster{Node: g.node, Proxy: proxy, Roster: g.record.Roster, DVR: g.dvr, Memory: g.memory},
+		&control.Cluster{Node: g.node, Proxy: proxy, Roster: g.record.Roster, DVR: g.dvr, Memory: g.memory, ReloadError: g.reloadError},
 		&control.Drain{Locate: locate, Drainer: g.drainer, BaseURL: g.url},
 		&control.Webhooks{Locate: locate, Outbox: g.outbox, Timeout: cmp.Or(cfg.WebhookTimeout, webhook.DefaultConfig().Timeout)},
 		&pages.Handlers{Pages: g.pages, OpenAPI: cfg.OpenAPI, Advice: directory.Advice, Node: g.node, IsPublic: g.access.Playlists.IsPublic},
@@ -81,7 +81,7 @@ func (g *Gateway) gate() *gate.Gate {
 // adminHandler returns the handler of the --admin listener.
 func (g *Gateway) adminHandler() http.Handler {
 	sources := []metrics.Source{
-		metrics.Memory(g.memory),
+		metrics.Memory(g.memory), g.collectReload,
 		g.node.Collect, g.api.Collect, g.http.Collect, g.certs.Collect, g.turn.Collect, g.roomLog.Collect, g.outbox.Collect, g.record.Collect,
 		metrics.Rooms(g.sfu), metrics.Sessions(g.media.Sessions), metrics.Load(g.loadStatus), g.uplink.Collect, metrics.Registry(g.node.Registry),
 		metrics.Auth(g.access.Refused, g.secrets.jwks, g.secrets.authWebhook),

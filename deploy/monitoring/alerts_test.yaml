@@ -56,6 +56,14 @@ tests:
       - {eval_time: 15m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceNodeRestarting",job="sluice",instance="bad"}', value: 1}]}
       - {eval_time: 50m, expr: *firing, exp_samples: []}
 
+  - name: SluiceReloadFailed
+    input_series:
+      - {series: 'sluice_config_reload_failed{job="sluice",instance="bad"}', values: 1x10}
+      - {series: 'sluice_config_reload_failed{job="sluice",instance="corrected"}', values: 1x2 0x8}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceReloadFailed",job="sluice",instance="bad"}', value: 1}]}
+
   - name: SluiceServerErrors
     input_series:
       - {series: 'sluice_http_request_seconds_count{job="sluice",instance="bad",route="/v1/rooms",status="500"}', values: 0+1x20}

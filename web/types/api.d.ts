@@ -156,6 +156,7 @@ export interface Node {
   sessions: number;
   region?: string;
   version?: string;
+  reload_error?: string;
   memory?: { usage: number; rooms: { name: string; bytes: number }[] };
 }
 

@@ -29,6 +29,8 @@ type Cluster struct {
 	Roster *record.Roster
 	DVR    *dvr.Service
 	Memory *memory.Ledger
+	// ReloadError returns the error of the last reload of the configuration, or nil.
+	ReloadError func() error
 }
 
 // Routes returns the routes of the cluster and its members.
@@ -135,7 +137,8 @@ type nodeView struct {
 	Full        bool    `json:"full"`
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"`
-	Version     string  `json:"version,omitempty"` // a node knows only its own
+	Version     string  `json:"version,omitempty"`      // a node knows only its own
+	ReloadError string  `json:"reload_error,omitempty"` // likewise
 
 	Memory *memoryView `json:"memory,omitempty"` // likewise, and not in lists
 }
@@ -175,6 +178,9 @@ func (h *Cluster) viewNode(m cluster.Member) nodeView {
 	}
 	if m.Node == h.Node.ID {
 		view.Version = version.String()
+		if err := h.ReloadError(); err != nil {
+			view.ReloadError = fmt.Sprintf("%.500s", err)
+		}
 	}
 	return view
 }

@@ -10,7 +10,7 @@ import { bytesText } from '../shared/recordingformat.js';
 import { $, $input, $select, cloneTemplate, find, setText, show, writeRows } from '../shared/ui.js';
 import { KeyedList, confirmDialog, count, drawPill, onClick } from '../shared/widgets.js';
 
-/** @typedef {{version?: string, memory?: API.Node['memory'], loadedAt?: number, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */
+/** @typedef {{version?: string, reloadError?: string, memory?: API.Node['memory'], loadedAt?: number, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */
 
 /** How often each node is asked for its memory. */
 const DETAILS_INTERVAL_MS = 5000;
@@ -97,8 +97,8 @@ export class NodesView {
     details.loading = true;
     try {
       if (due) {
-        const { version = '', memory } = await this.#page.api.node(node.id); // an older release reports neither
-        Object.assign(details, { version, memory, loadedAt: performance.now() });
+        const { version = '', memory, reload_error: reloadError } = await this.#page.api.node(node.id); // an older release reports none
+        Object.assign(details, { version, memory, reloadError, loadedAt: performance.now() });
       }
       if (node.state === 'draining') details.drain = await this.#page.api.drainProgress(node.id);
     } catch {
@@ -121,7 +121,7 @@ export class NodesView {
 
   /** @param {HTMLElement} row @param {API.Node} node */
   #drawRow(row, node) {
-    const { version, memory, drain } = this.#details.get(incarnation(node)) ?? {};
+    const { version, memory, reloadError, drain } = this.#details.get(incarnation(node)) ?? {};
     const [alone, dead, draining] = [this.#nodes.length === 1, node.state === 'dead', node.state === 'draining'];
     const [tone, state] = !dead && !node.heard ? ['warn', 'Not reporting'] : STATES[node.state];
     drawPill(find(row, '.state'), tone, state === 'Draining' && drain?.phase === 'drained' ? 'Drained' : state);
@@ -141,6 +141,7 @@ export class NodesView {
     ]);
     const largest = held?.rooms.map(({ name, bytes }) => `${name} (${bytesText(bytes)})`).join(', ');
     showText(find(row, '.largest'), largest ? `Rooms with the most memory: ${largest}` : '');
+    showText(find(row, '.reload'), report && reloadError ? `The configuration was not reloaded, so the previous one applies: ${reloadError}` : '');
     showText(find(row, '.progress'), draining && drain ? progressText(drain) : '');
 
     const drainButton = find(row, '.drain', HTMLButtonElement);

@@ -35,6 +35,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} restarted {{ $value }} times in 30 minutes."
           description: Read the end of the previous log, and check whether the process was killed for its memory use.
+      - alert: SluiceReloadFailed
+        expr: sluice_config_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not reload its configuration, and may not start again."
+          description: The Nodes tab of /admin and the log have the error. Correct the file and save it.
       - alert: SluiceServerErrors
         expr: sum without (method, route, status) (rate(sluice_http_request_seconds_count{status="500"}[5m])) > 0
         for: 10m
