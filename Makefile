@@ -17,9 +17,9 @@ export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 PREFIX ?= /usr/local
 DEST = $(DESTDIR)$(PREFIX)
 PKG ?= ./...
-# Operating systems that are not tested here, but for which all code must compile.
+# Other operating systems, for which all code and all tests must compile.
 FOREIGN ?= darwin windows
-ALL_TAGS := e2e,long,control,soak,bench,chart,coturn,shots
+ALL_TAGS := e2e,long,control,soak,bench,chart,coturn,shots,platforms
 # Packages with files that ALL_TAGS excludes.
 NEGATED = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir='.?*' '^//go:build.*!(e2e|long)' .)))
 # make fuzz gives ten minutes each to the parsers of network input and to RTP rewriting.
@@ -64,16 +64,18 @@ stage.release-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
 stage.release-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=60m $(PKG)
 # The e2e tag replaces the synthetic media in this package's tests by real codecs.
 stage.release-recording = $(GOTEST) -tags=e2e -timeout=30m ./recording
+stage.test-platforms = $(GOTEST) -tags=e2e,platforms -timeout=45m ./internal/test/platforms
+stage.workflows = make workflows
 stage.soak = $(GOTEST) -tags=e2e,long,control,soak -only-tag=soak -p=1 -timeout=120m $(PKG)
 stage.bench-cost = $(GOTEST) -tags=e2e,long,control,bench -only-tag=bench -p=1 -timeout=45m $(PKG)
 LONG_STAGES := long-e2e long-control long-plain long-race
-RELEASE_STAGES := release-smoke release-recording release-plain release-race soak
+RELEASE_STAGES := test-platforms release-smoke release-recording release-plain release-race soak
 
 TESTSUM := .tools/testsum '-figures=^TestE2E|Figures$$' $(if $(RECORD),-record=$(RECORD))
 stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
 
 .PHONY: build hlsjs install dist test test-long test-release test-race test-plain test-smoke $(LONG_STAGES) $(RELEASE_STAGES) suite chart bench-cost test-unit e2e testsum deps \
-	vet foreign lint fuzz fuzz-short cluster bench bench-turn paired cover
+	vet foreign workflows lint fuzz fuzz-short cluster bench bench-turn paired cover
 
 build: ## build the binary, with hls.js if npm can fetch it or HLSJS_TARBALL names it
 	GOOS= GOARCH= go run ./scripts/hlsjs -optional
@@ -102,14 +104,15 @@ test: deps testsum ## static checks and deterministic tests; the last line has t
 test-long: deps deps-chart deps-dist deps-firefox deps-players deps-shells testsum ## end-to-end suites, packages and chart; RECORD=file keeps each test's times
 	@$(TESTSUM) $(call stages,chart $(LONG_STAGES))
 
-test-release: deps deps-shells testsum ## soaks, fuzzing, other systems, and the tests of make test at their full sizes
-	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign $(RELEASE_STAGES))
+test-release: deps deps-platforms deps-shells testsum ## soaks, fuzzing, other systems, and the tests of make test at their full sizes
+	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign workflows $(RELEASE_STAGES))
 
 test-race test-plain test-smoke $(LONG_STAGES) $(RELEASE_STAGES) suite chart bench-cost: deps testsum ## one stage (PKG, RUN, TESTFLAGS)
 	@$(TESTSUM) $(call stages,$@)
 
 test-long test-release $(LONG_STAGES) $(RELEASE_STAGES) suite bench-cost: export SLUICE_LONG := 1
 chart: deps-chart
+test-platforms: deps-platforms
 long-e2e suite: deps-dist deps-firefox deps-players
 long-control bench-cost: deps-firefox
 long-race release-race: deps-shells
@@ -141,6 +144,9 @@ vet: ## checks that the long files compile without e2e; lint runs go vet with al
 
 foreign: ## go vet for other systems, which takes over a minute each
 	for os in $(FOREIGN); do echo "GOOS=$$os go vet ./..."; GOOS=$$os CGO_ENABLED=0 go vet -tags=long ./...; done
+
+workflows: deps-actionlint ## check the GitHub workflows
+	PATH=$(SLUICE_TOOLS)/actionlint/bin:$$PATH actionlint .github/workflows/*.yml
 
 lint: deps ## Go and JavaScript linters, formatting and types
 	golangci-lint run --build-tags=$(ALL_TAGS) ./...
