@@ -29,7 +29,7 @@
 {{- /* The keys of config that the chart overrides, each with what to do instead, as YAML. */ -}}
 {{- define "sluice.managedKeys" -}}
 admin: the admin port is always 9090
-advertise: use media.externalIP, media.addresses or media.expose
+advertise: use media.addresses, media.externalIP or media.expose
 bootstrap-expect: use bootstrapExpect
 cluster: use cluster.port and cluster.domain
 cluster-ca: use cluster.caSecret
