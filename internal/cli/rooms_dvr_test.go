@@ -16,6 +16,15 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
+// awaitItems waits until a list has a number of items. It asks the API, because parsing a command
+// line takes longer than the time between two polls.
+func awaitItems(t *testing.T, n *gatewaytest.Node, path string, count int) {
+	t.Helper()
+	gatewaytest.Eventually(t, path+" has "+strconv.Itoa(count)+" items", func() bool {
+		return len(fixture.Decode[struct{ Items []any }](t, fixture.AsNode(n).Do(t, "GET", path, nil, "")).Items) == count
+	})
+}
+
 // The test is not parallel, because a clip's default name is in the working directory.
 func TestDVRCommands(t *testing.T) {
 	dir := t.TempDir()
@@ -28,9 +37,9 @@ func TestDVRCommands(t *testing.T) {
 	rooms("dvr list show").expect(t, 1, "dvr")
 	rooms("update show --dvr 1h --public").expect(t, 0)
 	publisher := gatewaytest.PublishClips(t, n.URL()+"/whip/show", gatewaytest.Way{}, fixture.HLSVideo(), fixture.HLSAudio())
-	gatewaytest.Eventually(t, "something is stored", func() bool { return len(spans()) > 0 })
+	awaitItems(t, n, "/v1/rooms/show/dvr", 1)
 	rooms("update show --locked").expect(t, 0)
-	gatewaytest.Eventually(t, "a second span is stored", func() bool { return len(spans()) == 2 })
+	awaitItems(t, n, "/v1/rooms/show/dvr", 2)
 	publisher.Close()
 	span := spans()[0]
 	rooms("dvr ls show").expect(t, 0, "FROM", timestamp(span.From), "yes", "public")
@@ -73,13 +82,11 @@ func TestDVRCommands(t *testing.T) {
 // startStoredShow returns the URL of a node whose room "show" has DVR video.
 func startStoredShow(t *testing.T) string {
 	t.Helper()
-	url := gatewaytest.Start(t, fixture.WithDVR).URL()
-	rooms := roomsOf(t, url)
-	rooms("create show --dvr 1h").expect(t, 0)
+	n := gatewaytest.Start(t, fixture.WithDVR)
+	url := n.URL()
+	roomsOf(t, url)("create show --dvr 1h").expect(t, 0)
 	gatewaytest.PublishClips(t, url+"/whip/show", gatewaytest.Way{}, fixture.HLSVideo(), fixture.HLSAudio())
-	gatewaytest.Eventually(t, "something is stored", func() bool {
-		return len(decodeOutput[struct{ Items []spanView }](t, rooms("dvr list show --json")).Items) > 0
-	})
+	awaitItems(t, n, "/v1/rooms/show/dvr", 1)
 	return url
 }
 

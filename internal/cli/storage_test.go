@@ -21,9 +21,10 @@ func TestStorageAndOrphans(t *testing.T) {
 		rooms("create --dvr 3h", name).expect(t, 0)
 		gatewaytest.PublishClips(t, n.URL()+"/whip/"+name, gatewaytest.Way{}, fixture.HLSVideo())
 	}
-	gatewaytest.Eventually(t, "both rooms have stored something", func() bool {
-		return len(decodeOutput[listPage](t, sluice(t, "storage", "--json", "--url", n.URL())).Items) == len(names)
-	})
+	awaitItems(t, n, "/v1/storage", len(names))
+	if got := decodeOutput[listPage](t, sluice(t, "storage", "--json", "--url", n.URL())).Items; len(got) != len(names) {
+		t.Errorf("got %s, want both rooms", got)
+	}
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}

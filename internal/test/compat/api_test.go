@@ -17,11 +17,12 @@ func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	root := gatewaytest.Root(t)
 	readSources(t, root) // the test cache does not see the files that apidiff reads
-	apidiff := buildAPIDiff(t)
+	apidiff, current := buildAPIDiff(t), filepath.Join(t.TempDir(), "api.zip")
+	run(t, root, apidiff, "-m", "-w", current, module)
 	eachRelease(t, func(t *testing.T, dir string) {
 		t.Helper()
 		// apidiff exits 0 even when it finds changes.
-		if out := run(t, root, apidiff, "-m", "-incompatible", filepath.Join(dir, "api.zip"), module); out != "" {
+		if out := run(t, root, apidiff, "-m", "-incompatible", filepath.Join(dir, "api.zip"), current); out != "" {
 			t.Errorf("incompatible changes:\n%s", out)
 		}
 	})
