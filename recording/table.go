@@ -258,8 +258,8 @@ func (t *entryTable) remove(e *entry) error {
 			return fmt.Errorf("recording: %w", err)
 		}
 	}
-	t.leftovers.remove(e.dir + deletedSuffix)
 	t.forget(e)
+	t.leftovers.remove(e.dir + deletedSuffix)
 	return nil
 }
 
