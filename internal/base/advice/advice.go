@@ -101,8 +101,8 @@ func (s System) RequireKey() string {
 
 // SetClientVariables returns a command that sets SLUICE_TOKEN from a file, and SLUICE_API_URL unless url is empty.
 func (s System) SetClientVariables(tokenFile, url string) string {
-	const token, address = "export SLUICE_TOKEN=$(cat %s)", " SLUICE_API_URL='%s'"
-	command := fmt.Sprintf(s.choose(token, token, "$env:SLUICE_TOKEN = Get-Content %s"), tokenFile)
+	const unix, address = "export SLUICE_TOKEN=$(cat %s)", " SLUICE_API_URL='%s'"
+	command := fmt.Sprintf(s.choose(unix, unix, "$env:SLUICE_TOKEN = Get-Content %s"), tokenFile)
 	if url != "" {
 		command += fmt.Sprintf(s.choose(address, address, "; $env:SLUICE_API_URL = '%s'"), url)
 	}

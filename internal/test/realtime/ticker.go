@@ -18,7 +18,7 @@ const (
 func init() { //nolint:gochecknoinits // it must come before the TestMain of any package
 	if _, isTicker := os.LookupEnv(tickerVariable); isTicker {
 		tick(os.Stdin, os.Stdout)
-		os.Exit(0) //nolint:forbidigo // the ticker runs no tests
+		os.Exit(0)
 	}
 }
 

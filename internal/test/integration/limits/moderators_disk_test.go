@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
@@ -24,6 +25,11 @@ func TestModeratorsShareTheLastDiskSpace(t *testing.T) {
 		t.Fatal("the disk is not full")
 	}
 	defer func() { _ = os.Remove(filler) }()
+	// Large writes take the part of the reserve that is not shared, which would need thousands of requests.
+	room, err := n.Registry().CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "large", PasswordHash: strings.Repeat("x", 8<<10)})
+	for err == nil {
+		_, err = n.Registry().UpdateRoom(t.Context(), cluster.Request{}, room, 0)
+	}
 	revoke := func(key, room string, i int) fixture.Response {
 		body := fmt.Sprintf(`{"room":%q,"identity":"%d-%s"}`, room, i, strings.Repeat("x", 100))
 		return n.Do(t, "POST", "/v1/revocations", append(fixture.BearerOf(key), fixture.AsJSON...), body)
