@@ -115,7 +115,7 @@ func TestE2EDialer(t *testing.T) {
 	stranger.Close()
 
 	open := func(identity string) phonePage {
-		return openPhone(t, b, url, identity, silentCamera)
+		return openPhone(t, b, url, identity, harness.SilentCamera)
 	}
 	ann := open("ann")
 	ann.dial("bob")

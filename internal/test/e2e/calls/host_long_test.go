@@ -17,7 +17,6 @@ const (
 	isInCall = `q('body').dataset.phase === 'call' && !!sluice.call?.participant && sluice.call.room.known`
 	// lightMedia is a microphone without a camera.
 	lightMedia = "video=none"
-	noMedia    = "video=none&audio=0"
 )
 
 // hostedCall is a node with hostKeys and a browser, for a call in the room "team".
@@ -57,7 +56,7 @@ func TestE2EHostControls(t *testing.T) {
 	host.Until(`!q('#panel').hidden && q('#alone').getBoundingClientRect().right <= q('#panel').getBoundingClientRect().left`)
 	host.SaveScreenshot("host-alone")
 	host.Resize(480, 400)
-	cy := c.enter("Cy", "team-key", noMedia)
+	cy := c.enter("Cy", "team-key", harness.NoMedia)
 	host.Until(`q('#alone').hidden`) // although Cy sends nothing
 	bob := c.enter("Bob", "team-key", lightMedia)
 	host.WaitPeople("Host Cy Bob")
@@ -90,7 +89,7 @@ func TestE2EHostControls(t *testing.T) {
 	host.WaitText(".invites", "Create invite")
 
 	// A moderator without the other grants ends the call, and the room stays.
-	moderator := c.enter("Mod", "moderator-key", noMedia)
+	moderator := c.enter("Mod", "moderator-key", harness.NoMedia)
 	moderator.Click("#open-more")
 	moderator.Until(`q('#end-call').checkVisibility() && q('#record').hidden`)
 	moderator.Click("#end-call")
@@ -161,7 +160,7 @@ func checkShortcuts(p harness.Page) {
 func TestE2EWaitingRoom(t *testing.T) {
 	c := startHostedCall(t)
 	host := c.enter("Host", "owner-key", harness.TinyCamera+"&audio=0")
-	early := c.enter("Early", "team-key", noMedia)
+	early := c.enter("Early", "team-key", harness.NoMedia)
 	host.Until(`sluice.call.camera?.state === 'connected'`)
 	host.Choose("#switch-waiting")
 	early.Until(`!!sessionStorage.getItem('sluice.token:admitted:team')`)
@@ -194,7 +193,7 @@ func TestE2EWaitingRoom(t *testing.T) {
 	ann.WaitText("#refusal", "A moderator did not admit you.")
 
 	ann.Click("#join")
-	eve := c.knock("%3Cimg%20src%3Dx%3E", "team-key", noMedia)
+	eve := c.knock("%3Cimg%20src%3Dx%3E", "team-key", harness.NoMedia)
 	host.WaitText("#waiting-section", "Waiting (2)")
 	host.WaitText("#waiting-list", "<img src=x>")
 	host.SaveScreenshot("waiting-list")
@@ -235,7 +234,7 @@ func TestE2ERecordButton(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.RaiseComposers(t)
 			c := startHostedCall(t, append(flags, "--record-min-free", "0")...)
-			host, bob := c.enter("Host", "owner-key", harness.TinyCamera), c.enter("Bob", "team-key", noMedia)
+			host, bob := c.enter("Host", "owner-key", harness.TinyCamera), c.enter("Bob", "team-key", harness.NoMedia)
 			host.Until(`sluice.call.camera?.state === 'connected'`)
 			host.Choose("#record")
 			host.Click("#record-start")

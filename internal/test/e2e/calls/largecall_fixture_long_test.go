@@ -92,7 +92,7 @@ func (c *largeCall) token(identity, name string) string {
 // enter joins in a browser and returns when the button was pressed, in Unix milliseconds.
 func (c *largeCall) enter(b *gatewaytest.Browser) float64 {
 	c.t.Helper()
-	c.Guest = openLobby(c.t, b, c.url+"/meet/"+c.room+"?"+c.camera+noMicrophone, "Ann")
+	c.Guest = openLobby(c.t, b, c.url+"/meet/"+c.room+"?"+c.camera+harness.NoMicrophone, "Ann")
 	c.Resize(1280, 800)
 	var pressed float64
 	c.Eval(`(() => { const now = performance.timeOrigin + performance.now(); document.querySelector('#join').click(); return now; })()`, &pressed)

@@ -1,6 +1,6 @@
-//go:build e2e && linux
+//go:build e2e && long && linux
 
-// Package calls_test tests meetings, ringing, and direct and encrypted calls.
+// Package calls_test tests meetings, ringing and encrypted calls.
 package calls_test
 
 import (

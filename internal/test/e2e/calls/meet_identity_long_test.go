@@ -36,13 +36,13 @@ func TestE2ELobbyHasTheNameOfAToken(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(signingKeyFlags(t), "--turn", "off", "--auth-token-file", keys)})
 	claims := fixture.ClaimsWith("ann", "team", auth.Publish, auth.Subscribe)
 	claims.Name = "<i>Ann</i>"
-	url := node.URL + "/meet/team?" + noMedia + "#token=" + fixture.Mint(t, claims)
+	url := node.URL + "/meet/team?" + harness.NoMedia + "#token=" + fixture.Mint(t, claims)
 	p := harness.Page{Page: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}).Open(url, gatewaytest.PageOptions{Light: true})}
 	p.Until(`q('#name').value === '<i>Ann</i>'`)
 	p.Click("#join")
 	p.Until(isInCall + ` && sluice.call.room.participants.some((p) => p.name === '<i>Ann</i>')`)
 
-	p.Visit("/meet/other?" + noMedia + "#token=shared-key")
+	p.Visit("/meet/other?" + harness.NoMedia + "#token=shared-key")
 	p.Until(`document.body.dataset.role === 'sender'`)
 	var name string
 	p.Run(`q('#name').value`, &name)

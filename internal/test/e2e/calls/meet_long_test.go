@@ -30,7 +30,7 @@ func TestE2EMeetOfFive(t *testing.T) {
 	joined := time.Now()
 	eve.Click("join")
 	checkNewcomer(t, ann, 4, joined)
-	awaitMovingPictures(eve, 4)
+	harness.AwaitMovingPictures(eve, 4)
 	harness.CheckNoPageErrors(t, eve.Page)
 
 	eve.CloseTab()
@@ -42,7 +42,7 @@ func TestE2EMeetOfFive(t *testing.T) {
 // checkNewcomer waits for the video of all others, and checks that only one started after the join.
 func checkNewcomer(t *testing.T, g *harness.Guest, others int, joined time.Time) {
 	t.Helper()
-	awaitMovingPictures(g, others)
+	harness.AwaitMovingPictures(g, others)
 	started := 0
 	for _, picture := range g.Pictures() {
 		if picture.Moving > float64(joined.UnixMicro())/1000 {

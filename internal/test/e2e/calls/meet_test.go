@@ -27,7 +27,7 @@ func TestE2EMeet(t *testing.T) {
 		// There is one microphone: as root, Chromium processes audio at real-time
 		// priority, and several such streams starve the node and the pages' scripts.
 		if i < 2 {
-			url += noMicrophone
+			url += harness.NoMicrophone
 		}
 		g := openLobby(t, b, url, name)
 		if len(guests) == 0 {
@@ -35,7 +35,7 @@ func TestE2EMeet(t *testing.T) {
 		}
 		g.Join()
 		guests = append(guests, g)
-		checkAllVideo(t, guests)
+		harness.CheckAllVideo(t, guests)
 	}
 	harness.Screenshot(guests[0], "meet-call")
 	checkChat(t, guests)

@@ -97,8 +97,8 @@ func TestE2ESharedRecordingOfACall(t *testing.T) {
 func TestE2ESharedRecordingOfAMeeting(t *testing.T) {
 	c := hostedCall{harness.KeyedShow{URL: startRecordingNode(t), Browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}}
 	host := c.enter("Ann", fixture.Mint(t, fixture.ClaimsWith("ann", "team", auth.Publish, auth.Subscribe, auth.Record)), harness.TinyCamera)
-	bob := c.enter("Bob", fixture.Mint(t, fixture.ClaimsWith("bob", "team", auth.Publish, auth.Subscribe)), noMedia)
-	viewer := c.enter("Cy", fixture.Mint(t, fixture.ClaimsWith("cy", "team", auth.Subscribe)), noMedia)
+	bob := c.enter("Bob", fixture.Mint(t, fixture.ClaimsWith("bob", "team", auth.Publish, auth.Subscribe)), harness.NoMedia)
+	viewer := c.enter("Cy", fixture.Mint(t, fixture.ClaimsWith("cy", "team", auth.Subscribe)), harness.NoMedia)
 	host.Until(`sluice.call.camera?.state === 'connected'`)
 	recordShared(t, host, bob)
 	bob.NavigateBy(`location.reload()`)
@@ -122,7 +122,7 @@ func enterAsHost(t *testing.T) (hostedCall, harness.Page) {
 func TestE2EGuestPlaysRecordingUntilRevoked(t *testing.T) {
 	c, host := enterAsHost(t)
 	host.Click("#invite")
-	invite := strings.Replace(host.CreateInvite("meet"), "#", "?name=Guest&auto=1&"+noMedia+"#", 1)
+	invite := strings.Replace(host.CreateInvite("meet"), "#", "?name=Guest&auto=1&"+harness.NoMedia+"#", 1)
 	host.Click(".invites .end button")
 	guest := harness.Page{Page: c.Browser.Open(invite, gatewaytest.PageOptions{Private: true, Light: true})}
 	guest.Until(isInCall)
@@ -162,7 +162,7 @@ func TestE2EGuestPlaysRecordingUntilRevoked(t *testing.T) {
 func TestE2ESharedRecordingAfterLeaving(t *testing.T) {
 	c, host := enterAsHost(t)
 	token := fixture.Mint(t, fixture.ClaimsWith("bob", "team", auth.Publish, auth.Subscribe))
-	bob := c.enter("Bob", token, noMedia)
+	bob := c.enter("Bob", token, harness.NoMedia)
 	recordShared(t, host, bob)
 	bob.Click("#leave")
 	bob.Until(`!q('#announce').textContent.includes('being recorded')`)
@@ -171,7 +171,7 @@ func TestE2ESharedRecordingAfterLeaving(t *testing.T) {
 	bob.SaveScreenshot("recordings-after-leaving")
 	watchComposed(bob, "#room-recordings button")
 
-	bob.Visit("/meet/team?" + noMedia)
+	bob.Visit("/meet/team?" + harness.NoMedia)
 	bob.WaitText("#lobby #room-recordings", "Meeting in team")
 	bob.SaveScreenshot("recordings-in-lobby")
 

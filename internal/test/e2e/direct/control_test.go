@@ -1,6 +1,6 @@
 //go:build e2e && long && control && linux
 
-package calls_test
+package direct_test
 
 import (
 	"testing"
@@ -20,13 +20,13 @@ func TestE2EDirectCallMovesWithoutAGap(t *testing.T) {
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	start := func(camera string) (*harness.DirectCall, []*harness.Guest) {
 		c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto"`)
-		guests := []*harness.Guest{c.Join(b, "ann", camera), c.Join(b, "bob", noMedia)}
+		guests := []*harness.Guest{c.Join(b, "ann", camera), c.Join(b, "bob", harness.NoMedia)}
 		c.Machine = realtime.Watch(t) // a page gives up on a peer that stalls, and stays on the gateway
 		c.AwaitStandby(1)
 		return c, guests
 	}
-	c, guests := start(directCamera + noMicrophone)
-	_, undisturbed := start(harness.PeerCamera + noMicrophone)
+	c, guests := start(directCamera + harness.NoMicrophone)
+	_, undisturbed := start(harness.PeerCamera + harness.NoMicrophone)
 	viewers := []*harness.Guest{guests[1], undisturbed[1]}
 	for _, g := range viewers {
 		g.WatchFrames("ann")

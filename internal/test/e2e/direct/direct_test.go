@@ -1,6 +1,6 @@
 //go:build e2e && linux
 
-package calls_test
+package direct_test
 
 import (
 	"testing"
@@ -9,13 +9,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-const (
-	// directCamera is the smallest camera that the page sends with simulcast.
-	directCamera = "width=640&height=360&fps=15"
-	noMicrophone = "&audio=0"
-	// silentCamera takes the least CPU. Most of a page's goes to the audio of a microphone.
-	silentCamera = harness.TinyCamera + noMicrophone
-)
+// directCamera is the smallest camera that the page sends with simulcast.
+const directCamera = "width=640&height=360&fps=15"
 
 // startLightCall starts a direct call of two in one browser. Ann's page gets the query, and Bob
 // has only a tiny camera.
@@ -23,21 +18,21 @@ func startLightCall(t *testing.T, anns string) (*harness.DirectCall, *gatewaytes
 	t.Helper()
 	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off", "--adapt", "off"}}, `"direct":"auto"`)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	guests := []*harness.Guest{c.Join(b, "ann", anns), c.Join(b, "bob", silentCamera)}
+	guests := []*harness.Guest{c.Join(b, "ann", anns), c.Join(b, "bob", harness.SilentCamera)}
 	c.AwaitStandby(2)
 	return c, b, guests
 }
 
 func TestE2EDirectCall(t *testing.T) {
-	c, _, guests := startLightCall(t, silentCamera)
-	checkAllVideo(t, guests)
+	c, _, guests := startLightCall(t, harness.SilentCamera)
+	harness.CheckAllVideo(t, guests)
 	guests[0].WaitFor(`!document.querySelector('#direct').hidden`, harness.JoinLimit)
 	harness.Page{Page: guests[0].Page}.CheckPhoneWidth(t)
 	harness.Screenshot(guests[0], "peer-to-peer")
 
 	c.Request("PATCH", "/v1/rooms/duo", `{"direct":"off"}`, nil)
 	c.AwaitGateway("off", guests...)
-	checkAllVideo(t, guests)
+	harness.CheckAllVideo(t, guests)
 	for _, g := range guests {
 		harness.CheckNoPageErrors(t, g.Page)
 	}

@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package calls_test
+package direct_test
 
 import (
 	"encoding/json"
@@ -99,6 +99,6 @@ func (l *directLab) block(match string) {
 func (l *directLab) joinBoth(anns, bobs string) []*harness.Guest {
 	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", anns), l.Join(l.browsers[1], "bob", bobs)}
 	l.AwaitStandby(2)
-	checkAllVideo(l.T, guests)
+	harness.CheckAllVideo(l.T, guests)
 	return guests
 }

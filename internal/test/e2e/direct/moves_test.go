@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package calls_test
+package direct_test
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ func watchMoves(t *testing.T, guests []*harness.Guest) (check func()) {
 	watched := []func() []harness.Swap{guests[0].WatchSwaps(guests[1].Name), guests[1].WatchSwaps(guests[0].Name)}
 	return func() {
 		t.Helper()
-		checkAllVideo(t, guests)
+		harness.CheckAllVideo(t, guests)
 		for i, list := range watched {
 			swaps := list()
 			if len(swaps) == 0 || slices.ContainsFunc(swaps, func(s harness.Swap) bool { return !s.OldIsLive || !s.NewHasFrame }) {
@@ -65,7 +65,7 @@ func recordCall(c *harness.DirectCall, guests []*harness.Guest) ([]recordedPart,
 	c.Request("POST", "/v1/rooms/duo/recordings", `{}`, &recording)
 	start := time.Now()
 	c.AwaitGateway("recording", guests...)
-	checkAllVideo(c.T, guests)
+	harness.CheckAllVideo(c.T, guests)
 	c.AwaitSessions(2)
 	recorded := time.Since(start)
 	c.Request("POST", "/v1/recordings/"+recording.ID+"/stop", "", nil)
@@ -81,7 +81,7 @@ func recordCall(c *harness.DirectCall, guests []*harness.Guest) ([]recordedPart,
 
 func TestE2EDirectCallAndRecording(t *testing.T) {
 	l := startDirectLab(t, `"direct":"auto"`, "--adapt", "off")
-	guests := l.joinBoth(harness.TinyCamera, silentCamera)
+	guests := l.joinBoth(harness.TinyCamera, harness.SilentCamera)
 	sentToNode := func() (packets int) {
 		guests[0].Eval(`[...(await window.sluice.call.camera.pc.getStats()).values()]
 			.reduce((sum, s) => sum + (s.type === 'outbound-rtp' ? s.packetsSent : 0), 0)`, &packets)
@@ -89,7 +89,7 @@ func TestE2EDirectCallAndRecording(t *testing.T) {
 	}
 	gatewaytest.Eventually(t, "video plays while Ann sends no media to the node", func() bool {
 		before := sentToNode()
-		checkAllVideo(t, guests)
+		harness.CheckAllVideo(t, guests)
 		return sentToNode() == before
 	})
 	l.Await("the bit rates", harness.JoinLimit, func(s harness.DirectState) bool {
@@ -130,14 +130,14 @@ func (l *directLab) fallBack(b blockage, guests []*harness.Guest) {
 		g.WaitFor(fmt.Sprintf(`window.sluice.call.receiver.sources.has('bob') === %v && !window.sluice.call.receiver.sources.has('ann')`,
 			g.Name == "ann" && len(b.standby) > 0), harness.JoinLimit)
 	}
-	checkAllVideo(l.T, guests)
+	harness.CheckAllVideo(l.T, guests)
 }
 
 func TestE2EDirectCallWithABlockedDirection(t *testing.T) {
 	for _, b := range blockages {
 		t.Run(b.name, func(t *testing.T) {
 			l := startDirectLab(t, `"direct":"auto"`, "--adapt", "off")
-			guests := l.joinBoth(harness.PeerCamera, silentCamera)
+			guests := l.joinBoth(harness.PeerCamera, harness.SilentCamera)
 			l.fallBack(b, guests)
 			l.AwaitSessions(2 - len(b.standby))
 			harness.Screenshot(guests[0], "direct-blocked-"+b.name)
@@ -145,7 +145,7 @@ func TestE2EDirectCallWithABlockedDirection(t *testing.T) {
 			runInNamespace(t, l.internet, "flush chain ip lab between", "nft", "-f", "-")
 			// A page tries again after 5 s, or after a minute if the path had failed before.
 			l.Await("the return to direct", time.Minute+harness.JoinLimit, func(s harness.DirectState) bool { return len(s.Standby) == 2 })
-			checkAllVideo(t, guests)
+			harness.CheckAllVideo(t, guests)
 			harness.CheckNoPageErrors(t, guests[0].Page, guests[1].Page)
 		})
 	}
@@ -164,7 +164,7 @@ func reportWideUplink(g *harness.Guest) {
 func TestE2EDirectCallGrows(t *testing.T) {
 	l := startDirectLab(t, `"direct":"auto"`, "--adapt", "off")
 	join := func(home int, name string) *harness.Guest {
-		g := l.Join(l.browsers[home], name, silentCamera)
+		g := l.Join(l.browsers[home], name, harness.SilentCamera)
 		reportWideUplink(g)
 		return g
 	}
@@ -174,7 +174,7 @@ func TestE2EDirectCallGrows(t *testing.T) {
 
 	guests = append(guests, join(0, "cat"))
 	l.AwaitStandby(3)
-	checkAllVideo(t, guests)
+	harness.CheckAllVideo(t, guests)
 	guests[0].WaitFor(`document.querySelector('#direct-uplink').textContent.startsWith('2 × ')`, harness.JoinLimit)
 	harness.Screenshot(guests[0], "direct-three")
 
@@ -183,7 +183,7 @@ func TestE2EDirectCallGrows(t *testing.T) {
 	defer addPageless(l.DirectCall, "d")()
 	l.AwaitGateway("size", guests...)
 	checkMoves()
-	awaitMovingPictures(l.Join(l.browsers[1], "dan", noMedia), 3)
+	harness.AwaitMovingPictures(l.Join(l.browsers[1], "dan", harness.NoMedia), 3)
 }
 
 // The mutes of a moderator.
@@ -229,7 +229,7 @@ func muteAnn(c *harness.DirectCall, guests []*harness.Guest, mute string) time.D
 	took := time.Since(start)
 	c.AwaitGateway("muted", guests...)
 	c.Request("PATCH", "/v1/rooms/duo/publications/ann", `{"muted":{"audio":false,"video":false}}`, nil)
-	checkAllVideo(c.T, guests)
+	harness.CheckAllVideo(c.T, guests)
 	c.Reset()
 	c.AwaitStandby(2)
 	return took
@@ -301,7 +301,7 @@ func TestE2EDirectCallWithOtherMedia(t *testing.T) {
 	checkDirect("a pause of the devices")
 
 	// An encoder plays through the gateway, and the browsers stay direct.
-	encoder := b.Open(c.Node.URL+"/publish/duo?publication=studio&auto=1&"+silentCamera, gatewaytest.PageOptions{Private: true, Light: true})
+	encoder := b.Open(c.Node.URL+"/publish/duo?publication=studio&auto=1&"+harness.SilentCamera, gatewaytest.PageOptions{Private: true, Light: true})
 	plays(ann, "studio", "camera")
 	checkDirect("an encoder joined")
 	encoder.Close()

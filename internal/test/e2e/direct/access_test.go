@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package calls_test
+package direct_test
 
 import (
 	"testing"
@@ -11,8 +11,8 @@ import (
 
 func TestE2ECallRevealsNoAddressWhileDirectIsOff(t *testing.T) {
 	l := startDirectLab(t, `"direct":"off"`)
-	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", silentCamera), l.Join(l.browsers[1], "bob", silentCamera)}
-	checkAllVideo(t, guests)
+	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", harness.SilentCamera), l.Join(l.browsers[1], "bob", harness.SilentCamera)}
+	harness.CheckAllVideo(t, guests)
 	guests[1].OfferUnasked(guests[0])
 	if sent := l.bytes("direct"); sent > 0 {
 		t.Errorf("got %v bytes between the homes, want none", sent)
@@ -28,7 +28,7 @@ func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
 	invited := func(name, grants string) *harness.Guest {
 		var invite struct{ Secret string }
 		c.Request("POST", "/v1/rooms/duo/invites", `{"grants":`+grants+`}`, &invite)
-		return c.Join(b, name, silentCamera+"#invite="+invite.Secret)
+		return c.Join(b, name, harness.SilentCamera+"#invite="+invite.Secret)
 	}
 	ann, listener := invited("ann", `["publish","subscribe"]`), invited("lee", `["subscribe"]`)
 	c.AwaitStandby(1)
@@ -49,7 +49,7 @@ func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
 }
 
 func TestE2EDirectCallLimitsOffers(t *testing.T) {
-	_, _, guests := startLightCall(t, silentCamera)
+	_, _, guests := startLightCall(t, harness.SilentCamera)
 	ann, bob := guests[0], guests[1]
 	ann.Eval(`((before) => {
 		const times = [];
@@ -72,7 +72,7 @@ func TestE2EDirectCallLimitsOffers(t *testing.T) {
 	if burst.Created > 1+burst.Seconds {
 		t.Errorf("got %d connections for 20 offers within %d s, want one a second", burst.Created, burst.Seconds)
 	}
-	checkAllVideo(t, guests)
+	harness.CheckAllVideo(t, guests)
 	harness.CheckNoPageErrors(t, ann.Page)
 }
 
@@ -89,7 +89,7 @@ func startCallOnTwoNodes(t *testing.T, media string) (*harness.DirectCall, []*ha
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	guests := []*harness.Guest{calls[0].Join(b, "ann", media), calls[1].Join(b, "bob", media)}
 	c.AwaitStandby(2)
-	checkAllVideo(t, guests)
+	harness.CheckAllVideo(t, guests)
 	return c, guests
 }
 
@@ -106,7 +106,7 @@ func drainOwner(c *harness.DirectCall, guests []*harness.Guest) {
 }
 
 func TestE2EDirectCallSurvivesADrain(t *testing.T) {
-	c, guests := startCallOnTwoNodes(t, silentCamera)
+	c, guests := startCallOnTwoNodes(t, harness.SilentCamera)
 	checkMoves := watchMoves(t, guests)
 	drainOwner(c, guests)
 	checkMoves()
