@@ -77,11 +77,16 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 	if len(o.Certificates) > 0 {
 		options = append(options, chromedp.Flag("ignore-certificate-errors-spki-list", strings.Join(o.Certificates, ",")))
 	}
-	if o.Namespace != nil {
-		// The browser is controlled through a pipe, which works across namespaces.
+	if os.Geteuid() == 0 || o.Namespace != nil {
+		setpriv := Tool(t, "setpriv")
 		options = append(options, chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
-			inside := o.Namespace.Command(context.Background(), cmd.Path, cmd.Args[1:]...)
-			cmd.Path, cmd.Args = inside.Path, inside.Args
+			// With root's privilege, Chromium raises its own priority and starves all other processes.
+			cmd.Path, cmd.Args = setpriv, append([]string{setpriv, "--bounding-set=-sys_nice", cmd.Path}, cmd.Args[1:]...)
+			if o.Namespace != nil {
+				// The browser is controlled through a pipe, which works across namespaces.
+				inside := o.Namespace.Command(context.Background(), cmd.Path, cmd.Args[1:]...)
+				cmd.Path, cmd.Args = inside.Path, inside.Args
+			}
 		}))
 	}
 	allocator, cancel := chromedp.NewExecAllocator(context.Background(), options...)

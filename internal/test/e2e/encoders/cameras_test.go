@@ -66,8 +66,7 @@ func TestE2ECameraQuirks(t *testing.T) {
 			files := []string{readHLS(t, n, n.LocalURL(), 5), filepath.Join(t.TempDir(), "rtsp.nut")}
 			recordingtest.FFmpeg(t, "-v", "fatal", "-rtsp_transport", "tcp", "-i", room.URLs.RTSP, "-t", "5", "-c:v", "copy", "-c:a", "pcm_s16le", files[1])
 			fixture.RequestOK(t, n.Node, "PATCH", "/v1/rooms/demo", `{"transcode":"auto"}`) // RTMP needs H264
-			// The stream is silent for as long as the transcoder has taken to start.
-			pushed := storeDestination(t, n.LocalURL(), "rtmp", 10)
+			pushed := storeDestination(t, n.LocalURL(), "rtmp", 5)
 			files = append(files, pushed(), harness.DecodeRecording(t, harness.StopRecording(t, n.LocalURL(), "demo")))
 			for _, file := range files {
 				frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file)

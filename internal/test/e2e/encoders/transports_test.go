@@ -31,7 +31,7 @@ func TestE2EEncryptedTransports(t *testing.T) {
 	dir := t.TempDir()
 	clip, raw, secret := filepath.Join(dir, "clip.mkv"), filepath.Join(dir, "clip.h264"), filepath.Join(dir, "passphrase")
 	fixture.WriteFile(t, secret, passphrase)
-	recordingtest.FFmpeg(t, append(strings.Fields("-v error -f lavfi -i testsrc2=s=320x180:r=30 -f lavfi -i sine -t 30 "+
+	recordingtest.FFmpeg(t, append(strings.Fields("-v error -f lavfi -i testsrc2=s=320x180:r=30 -f lavfi -i sine -t 11 "+
 		"-c:v libx264 -preset ultrafast -g 30 -c:a aac"), clip)...)
 	recordingtest.FFmpeg(t, "-v", "error", "-i", clip, "-c:v", "copy", raw)
 	video, err := os.ReadFile(raw)
@@ -78,8 +78,8 @@ func TestE2EEncryptedTransports(t *testing.T) {
 	}
 }
 
-// wantWholeClip checks the first 10 s: each picture, and a tone without a gap. The clip must be
-// longer: ffmpeg does not wait to repair its very end, and the sound may be late on a busy machine.
+// wantWholeClip checks the first 10 s: each picture, and a tone without a gap. ffmpeg does not wait
+// to repair the very end.
 func wantWholeClip(t *testing.T, v *gatewaytest.Viewer, sent func(n int) []byte) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "audio.ogg")
