@@ -21,7 +21,7 @@ func (p phonePage) holdRequests() (release func()) {
 		const send = window.fetch, gate = Promise.withResolvers(), held = [];
 		window.fetch = (url, options) => {
 			if (!String(url).includes('/v1/calls/')) return send(url, options);
-			held.push(gate.promise.then(() => send(url, options)));
+			held.push(gate.promise.then(() => send(url, {...options, signal: null}))); // however long it is held
 			return held.at(-1);
 		};
 		window.release = async () => { window.fetch = send; gate.resolve(); await Promise.all(held); };
