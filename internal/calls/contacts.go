@@ -52,7 +52,7 @@ func (c *Contacts) Visible(ctx context.Context, caller access.Principal, identit
 func checkGrant(caller access.Principal, identities []string) error {
 	for _, identity := range identities {
 		if identity != caller.Identity && !caller.Allows(identity, auth.Call) {
-			detail := fmt.Sprintf("This request requires the `call` grant with a pattern that matches the identity %q.", identity)
+			detail := fmt.Sprintf("This request requires the call grant with a pattern that matches the identity %q.", identity)
 			return &problem.Error{Type: "insufficient-scope", Detail: detail, Scope: string(auth.Call)}
 		}
 	}

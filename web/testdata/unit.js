@@ -224,6 +224,7 @@ function stats(m) {
   const ntp = 2208988800000;
   equal('true delay', m.delayBehindLive(partial({ estimatedPlayoutTimestamp: ntp + 5000 }), 40, 10, 5250), 250);
   equal('an implausible clock is ignored', m.delayBehindLive(partial({ estimatedPlayoutTimestamp: ntp + 5000 }), 40, 10, 99000), 45);
+  equal('a delay below the buffer is ignored', m.delayBehindLive(partial({ estimatedPlayoutTimestamp: ntp + 5000 }), 580, 10, 5110), 585);
   equal('unknown delay', m.delayBehindLive(partial({}), null, 10, 0), null);
   const out = m.sent(reportOf([
     { id: 'o', type: 'outbound-rtp', kind: 'video', timestamp: 1, bytesSent: 5, qualityLimitationReason: 'cpu' },

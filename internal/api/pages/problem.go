@@ -23,13 +23,8 @@ func (h *Handlers) problem(w http.ResponseWriter, r *api.Request) error {
 		if page.Title == "" {
 			page.Title = advice.Title
 		}
-		if advice.Publisher != "" {
-			page.Paragraphs = append(page.Paragraphs, "Publishers: "+advice.Publisher)
-		}
-		if advice.Viewer != "" {
-			page.Paragraphs = append(page.Paragraphs, "Viewers: "+advice.Viewer)
-		}
-		kinds = append(kinds, "Cause "+name+" of a session that ended, stays silent or does not connect.")
+		page.Paragraphs = append(page.Paragraphs, adviceParagraphs(advice)...)
+		kinds = append(kinds, "Session cause "+name+".")
 	}
 	if kinds == nil {
 		return problem.Newf("not-found", "There is no problem type or session cause of this name.")
@@ -37,4 +32,17 @@ func (h *Handlers) problem(w http.ResponseWriter, r *api.Request) error {
 	page.Footer = strings.Join(kinds, " ")
 	_, _ = w.Write(page.Render(w.Header(), r.Request)) // fails only if the client has disconnected
 	return nil
+}
+
+func adviceParagraphs(advice session.Advice) (paragraphs []string) {
+	if advice.Publisher == advice.Viewer {
+		return []string{advice.Publisher}
+	}
+	if advice.Publisher != "" {
+		paragraphs = append(paragraphs, "Publishers: "+advice.Publisher)
+	}
+	if advice.Viewer != "" {
+		paragraphs = append(paragraphs, "Viewers: "+advice.Viewer)
+	}
+	return paragraphs
 }

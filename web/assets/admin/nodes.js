@@ -179,7 +179,7 @@ export class NodesView {
     const held = this.#disks.get(id)?.dvr_bytes;
     const detail = [
       'The node and its vote leave the cluster. DVR video, recordings and webhook events that exist only on its disk are no longer available.',
-      `The amount cannot be loaded while the node is down.${held ? ` It last reported ${bytesText(held)} of DVR video.` : ''}`,
+      `How much that is cannot be determined while the node is down.${held ? ` It last reported ${bytesText(held)} of DVR video.` : ''}`,
       'The files on its disk are not erased. Video on other nodes and in an object store stays available.',
     ].join('\n\n');
     if (!await confirmDialog(`Remove ${id}?`, detail, 'Remove')) return;

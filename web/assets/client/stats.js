@@ -89,7 +89,7 @@ export function delayBehindLive(stat, bufferMs, rttMs, now) {
   const playing = stat.estimatedPlayoutTimestamp ?? 0;
   if (playing > 0) {
     const behind = now - (playing > NTP_OFFSET_MS ? playing - NTP_OFFSET_MS : playing);
-    if (behind > 0 && behind < 10000) return behind;
+    if (behind > (bufferMs ?? 0) && behind < 10000) return behind;
   }
   return bufferMs === null ? null : bufferMs + (rttMs ?? 0) / 2;
 }

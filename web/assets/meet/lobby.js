@@ -111,8 +111,8 @@ export class Lobby {
   /** @param {Partial<import('../client/problem.js').Notice> | null} notice @param {boolean} hasVideo */
   #drawPlaceholder(notice, hasVideo) {
     const fallback = this.#media.track('audio')
-      ? { title: this.#media.track('video') ? 'Your camera is off.' : 'No camera', detail: 'The others hear you and see your initials.', next: '' }
-      : { title: 'Nothing is sent.', detail: 'You see and hear the others.', next: '' };
+      ? { title: this.#media.track('video') ? 'Your camera is off.' : 'No camera', detail: 'In the call, the others will hear you and see your initials.', next: '' }
+      : { title: 'Nothing is sent.', detail: 'In the call, you will see and hear the others.', next: '' };
     const shown = notice ?? fallback;
     show($('placeholder'), !hasVideo);
     setText($('notice-title'), shown.title ?? '');

@@ -19,7 +19,7 @@ export const NOTICES = {
     next: 'This page keeps trying. The room’s administrator can raise “max_publications”.',
   },
   sendOnly: { title: 'You cannot see or hear the others.', detail: 'That requires the “subscribe” grant.', next: '' },
-  wrong: { title: 'You cannot enter with this.', detail: 'The password is wrong, or you do not have access to the room.', next: 'Check the password and try again.' },
+  wrong: { title: 'You cannot join this room.', detail: 'The password is wrong, or you do not have access to the room.', next: 'Check the password and try again.' },
   limited: { title: 'Too many attempts.', detail: '', next: 'Wait a minute, then try again.' },
 };
 

@@ -12,8 +12,8 @@ import { $, $button, find, setText, show } from '../shared/ui.js';
 
 /** The track of each device, and what the user is told when a moderator mutes it and lifts the mute. */
 const DEVICES = /** @type {const} */ ({
-  microphone: { kind: 'audio', muted: 'A moderator muted you. Raise your hand to ask to speak.', lifted: 'A moderator lets you speak again. Unmute when you are ready.' },
-  camera: { kind: 'video', muted: 'A moderator turned your camera off.', lifted: 'A moderator lets you use your camera again.' },
+  microphone: { kind: 'audio', muted: 'A moderator muted you. Raise your hand to ask to speak.', lifted: 'A moderator has allowed you to speak again. Unmute when you are ready.' },
+  camera: { kind: 'video', muted: 'A moderator turned your camera off.', lifted: 'A moderator has allowed you to use your camera again.' },
 });
 
 /** Sender keeps the call's publications in step with the user's devices. */

@@ -131,7 +131,7 @@ func (g *Guest) TryWrongPassword() {
 	refused("This room needs an invite or a password.")
 	g.Fill("password", "not it")
 	g.Click("join")
-	refused("You cannot enter with this.")
+	refused("You cannot join this room.")
 	Screenshot(g, "meet-password")
 }
 

@@ -41,6 +41,11 @@ func (p adminPage) audit(name string) {
 			if len(faults) > 0 {
 				p.t.Errorf("%s:\n%s", view, strings.Join(faults, "\n"))
 			}
+			var overflow int
+			p.Run(`document.documentElement.scrollWidth - document.documentElement.clientWidth`, &overflow)
+			if overflow > 0 {
+				p.t.Errorf("%s: the page is %d pixels wider than the window", view, overflow)
+			}
 			if os.Getenv("SLUICE_SHOTS") != "" {
 				p.Screenshot(view)
 			}

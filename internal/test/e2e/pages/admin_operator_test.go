@@ -78,7 +78,7 @@ func TestE2EAdminCluster(t *testing.T) {
 	p.inspect("nodes-dead")
 	p.Click(row + ".remove")
 	p.WaitText("#sure-title", "Remove "+target.Name+"?")
-	p.WaitText("#sure-detail", "The amount cannot be loaded while the node is down.")
+	p.WaitText("#sure-detail", "How much that is cannot be determined while the node is down.")
 	p.inspect("remove")
 	p.Click("#sure-yes")
 	p.WaitText("#node-figures", "2 of 2")

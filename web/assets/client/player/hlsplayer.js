@@ -26,7 +26,7 @@ const GONE = [401, 403, 404, 409, 410];
 
 const LOST = { title: 'The stream was interrupted.', detail: '', next: 'Joining again.' };
 const ENDED = { title: 'Waiting for the stream.', detail: 'Playback starts automatically.', next: '' };
-const UNPLAYABLE = { title: 'This browser cannot play this stream as HLS.', detail: 'It lacks HLS, or the stream’s codec.', next: 'Try another browser.' };
+const UNPLAYABLE = { title: 'This browser cannot play this stream as HLS.', detail: 'The browser does not support HLS or the stream’s codec.', next: 'Try another browser.' };
 const NO_REWIND = { title: 'Rewinding is not available.', detail: 'This browser cannot seek in HLS by itself.', next: UNPLAYABLE.next };
 
 /**
