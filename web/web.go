@@ -106,10 +106,14 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 	if err != nil {
 		return nil, fmt.Errorf("web: Brand: %w", err)
 	}
-	files, version, err := readAssets(edits)
+	branded, err := plainAssets()
+	if len(edits) > 0 {
+		branded, err = readAssets(edits)
+	}
 	if err != nil {
 		return nil, err
 	}
+	files, version := branded.files, branded.version
 	header := pageHeader(Config{FrameAncestors: cfg.FrameAncestors, ConnectOrigins: cfg.ConnectOrigins}, "")
 	meta := hlsjs.Meta(hlsjs.Source(embedsHLSJS, cfg.HLSJSURL))
 	// The name and the source are inserted last, because they may contain "assets/".
@@ -187,9 +191,16 @@ var contentTypes = map[string]string{
 	".txt":  "text/plain; charset=utf-8",
 }
 
-// readAssets returns the embedded files by their path below /assets/, and a version that is a
-// hash of all of them, so that modules of different releases are never combined.
-func readAssets(edits map[string]func([]byte) []byte) (map[string]file, string, error) {
+type assetSet struct {
+	files   map[string]file // by their path below /assets/
+	version string          // a hash of all files, so that modules of different releases are never combined
+}
+
+// plainAssets are shared by all nodes of a process that have no brand.
+var plainAssets = sync.OnceValues(func() (assetSet, error) { return readAssets(nil) })
+
+// readAssets returns the embedded files, each changed by its function in edits.
+func readAssets(edits map[string]func([]byte) []byte) (assetSet, error) {
 	files := make(map[string]file)
 	all := sha256.New()
 	err := fs.WalkDir(assets, ".", func(p string, entry fs.DirEntry, err error) error {
@@ -214,7 +225,7 @@ func readAssets(edits map[string]func([]byte) []byte) (map[string]file, string, 
 		_, _ = fmt.Fprintf(all, "%s %s\n", name, f.etag) // writing to a hash cannot fail
 		return nil
 	})
-	return files, base64.RawURLEncoding.EncodeToString(all.Sum(nil)[:9]), err
+	return assetSet{files, base64.RawURLEncoding.EncodeToString(all.Sum(nil)[:9])}, err
 }
 
 // versioned inserts version into a page's asset paths. The paths stay relative, so that

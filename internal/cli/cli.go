@@ -157,7 +157,13 @@ func parse(args []string, stdout io.Writer) (cmd Commands, name string, err erro
 // ParseWith is like parse, but takes additional kong options and does not read
 // the configuration file.
 func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Commands, name string, err error) {
-	cmd, name, err = parseOnce(args, stdout, slices.Concat(options, []kong.Option{flagvalue.SeparateSwitchValues()}))
+	separate := append(slices.Clip(options), flagvalue.SeparateSwitchValues())
+	cmd, name, err = parseOnce(args, io.Discard, append(slices.Clip(separate), withoutOtherCommands(args)))
+	if name != "" {
+		return cmd, name, nil
+	}
+	// Help and error messages need the whole grammar.
+	cmd, name, err = parseOnce(args, stdout, separate)
 	if err == nil {
 		return cmd, name, nil
 	}
