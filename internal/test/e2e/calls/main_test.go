@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 // Package calls_test tests meetings, ringing and encrypted calls.
 package calls_test

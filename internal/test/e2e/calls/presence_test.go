@@ -1,4 +1,4 @@
-//go:build e2e && long && linux
+//go:build e2e && linux
 
 package calls_test
 
