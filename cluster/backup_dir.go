@@ -98,7 +98,7 @@ func (m *machine) adoptNewerState(ctx context.Context, dir string) error {
 	}
 	copied := filepath.Join(m.dir, "state.db")
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Name(), "fsm-") {
+		if !strings.HasPrefix(entry.Name(), "fsm-") && entry.Name() != keptStateFile {
 			continue
 		}
 		err := retryWhileChanged(ctx, func() error { return copyBolt(filepath.Join(dir, entry.Name()), copied) })

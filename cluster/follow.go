@@ -35,8 +35,8 @@ type feedClient struct {
 }
 
 // run asks other nodes for the leader whenever raft knows none, which is always
-// the case on a node outside the raft configuration. It then follows the feed of
-// another node.
+// the case on a node outside the raft configuration, and while the log cannot be written.
+// It then follows the feed of another node.
 func (c *feedClient) run(ctx context.Context) {
 	logged := map[string]bool{}
 	since := time.Now() // when raft last knew a leader
@@ -49,7 +49,7 @@ func (c *feedClient) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if c.view.raftHasLeader() {
+		if c.view.raftReplicates() {
 			_, id := c.view.raft.LeaderWithID()
 			c.view.lead.set(string(id))
 			since = time.Now()
@@ -61,12 +61,12 @@ func (c *feedClient) run(ctx context.Context) {
 		}
 		r := c.discovery.greetAll(ctx, logged)
 		leader, source := c.selectSource(r.seen)
-		if c.view.disk.hung.Load() || leader.Voter != "" && !c.view.isRaftServer() {
+		if c.view.disk.hung.Load() || c.view.raftHasLeader() || leader.Voter != "" && !c.view.isRaftServer() {
 			warnings.reset()
 		} else if warnings.isDue() {
 			c.discovery.warnWaiting(ctx, c.discovery.describeLeaderWait(r.seen), r)
 		}
-		if c.view.raftHasLeader() {
+		if c.view.raftReplicates() {
 			continue
 		}
 		if leader.Voter == "" {
@@ -111,7 +111,7 @@ func (c *feedClient) selectSource(seen []greeting) (leader nodeAddress, source s
 	return leader, sources[rand.IntN(len(sources))] //nolint:gosec // only spreads load
 }
 
-// followFeed applies another node's feed until the feed ends or raft has a leader.
+// followFeed applies another node's feed until the feed ends or raft replicates again.
 func (c *feedClient) followFeed(ctx context.Context, node string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -131,7 +131,7 @@ func (c *feedClient) followFeed(ctx context.Context, node string) error {
 		return fmt.Errorf("feed of node %s: %s", node, res.Status)
 	}
 	f := follower{machine: c.machine, lead: c.view.lead, in: bufio.NewReaderSize(&timeoutReader{res.Body, timeout}, stateChunkSize)}
-	for !c.view.raftHasLeader() {
+	for !c.view.raftReplicates() {
 		if err := f.step(); err != nil {
 			return err
 		}

@@ -21,6 +21,8 @@ import (
 type logStore struct {
 	db    *bbolt.DB
 	fault func() error // injects write errors in tests; otherwise nil
+	// contradicted, if not nil, is called instead of replacing a committed entry.
+	contradicted func(index uint64)
 
 	clusterID atomic.Pointer[string] // nil until the node belongs to a cluster
 	needs     atomic.Int64           // the highest gatedVersion that was stored
@@ -178,9 +180,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
+	committed := s.committed()
 	return s.update(func(tx *bbolt.Tx) error {
-		if commit := s.commit.Load(); commit != nil {
-			if err := tx.Bucket(stableBucket).Put(commitKey, indexKey((*commit)())); err != nil {
+		if s.commit.Load() != nil {
+			if err := tx.Bucket(stableBucket).Put(commitKey, indexKey(committed)); err != nil {
 				return err
 			}
 		}
@@ -214,6 +217,11 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	newest, err := s.LastIndex()
 	if err != nil {
 		return err
+	}
+	// Compaction, and a snapshot from another node, delete from the oldest entry on.
+	if s.contradicted != nil && first > oldest && first <= s.committed() {
+		s.contradicted(first)
+		return errDiverged
 	}
 	tail := last >= newest
 	first, last = max(first, oldest), min(last, newest)

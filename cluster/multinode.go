@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -91,8 +92,14 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	if err := n.register(ctx); err != nil {
 		return err
 	}
+	if err := n.checkHistory(ctx); err != nil {
+		return err
+	}
 	if err := n.machine.waitApplied(ctx, n.Self().Incarnation); err != nil {
 		return err
+	}
+	if err := removeIfExists(filepath.Join(n.machine.dir, keptStateFile)); err != nil {
+		n.log.Warn("an outdated copy of the registry could not be deleted", "err", err)
 	}
 	close(n.ready)
 	return nil

@@ -83,6 +83,8 @@ type Node struct {
 	feed             *feedServer
 	heartbeatTracker heartbeatTracker
 	ties             tieBreaker
+	committedAtStart entryDigest // see checkHistory
+	diverged         atomic.Bool
 
 	forgetAfter time.Duration
 	voterList   voterList
@@ -149,6 +151,9 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	if cfg.Port != nil {
 		cfg.OnChange = n.trackMembers(cfg.OnChange)
+		if err := keepNewerState(cfg.Dir, n.store); err != nil {
+			return nil, err
+		}
 	}
 	n.machine, err = openMachine(cfg)
 	if err != nil {
@@ -231,7 +236,7 @@ func (n *Node) shutdown() error {
 	}
 	// Close the files last, because raft reads them until it has shut down.
 	if n.machine != nil {
-		errs = append(errs, n.machine.Close())
+		errs = append(errs, n.closeState())
 	}
 	if n.store != nil {
 		errs = append(errs, n.store.Close())

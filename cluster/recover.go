@@ -20,9 +20,20 @@ const lostEntries = 1000
 // Recover turns the registry in dir into a new single-node cluster after a majority of
 // the voters was permanently lost. Committed writes that this node never received are
 // lost. No node may be running in dir. The cluster gets a new ID, so former members are
-// refused and must rejoin with an empty directory.
+// refused and must rejoin without their registry.
 func Recover(dir string) error {
-	return rebuildCluster(dir, (*Node).loadStored)
+	err := rebuildCluster(dir, func(n *Node, store *snapshots) (recoveryBase, error) {
+		base, err := n.loadStored(store)
+		if err == nil {
+			err = n.machine.adoptKeptState(dir)
+		}
+		base.last = max(base.last, n.machine.applied.Load())
+		return base, err
+	})
+	if err != nil {
+		return err
+	}
+	return removeIfExists(filepath.Join(dir, keptStateFile))
 }
 
 // loadStored builds the state from the newest snapshot and the whole log.
@@ -62,6 +73,9 @@ func rebuildCluster(dir string, source func(*Node, *snapshots) (recoveryBase, er
 			err = fmt.Errorf("recover: %w", err)
 		}
 	}()
+	if err := keepNewerState(dir, n.store); err != nil {
+		return err
+	}
 	n.machine, err = openMachine(Config{Dir: dir, Log: n.log})
 	if err != nil {
 		return err

@@ -49,6 +49,11 @@ func (v *clusterView) raftHasLeader() bool {
 	return id != "" && !v.disk.hung.Load()
 }
 
+// raftReplicates reports whether raft can bring this node the cluster's changes.
+func (v *clusterView) raftReplicates() bool {
+	return v.raftHasLeader() && v.disk.store.lastWriteErr() == nil
+}
+
 // leader returns the name of the leader, or "" if it is unknown.
 func (v *clusterView) leader() string {
 	voter, _ := v.lead.get()

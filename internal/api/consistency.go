@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -70,7 +71,10 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 		if served, err := route.Location.run(w, r); served || err != nil {
 			return served, err
 		}
-		return false, route.Auth(s.cfg.Access, r)
+		if err := route.Auth(s.cfg.Access, r); err != nil {
+			return false, err
+		}
+		return false, s.checkRegistry(r, route)
 	}
 	n, c := s.cfg.Node, route.consistency()
 	if c == Local || n == nil || !n.Clustered() {
@@ -93,6 +97,17 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 		return false, nil
 	}
 	return stages()
+}
+
+// checkRegistry refuses the control API, and offers with a token, while the registry may lack
+// revocations. Running sessions continue. The operator's static key is exempt, so that it can
+// repair the cluster: the node's own key file vouches for it.
+func (s *Server) checkRegistry(r *Request, route *Route) error {
+	guarded := strings.HasPrefix(route.Path, "/v1/") || route.Opens != "" && r.Credentials.Token != ""
+	if !guarded || s.cfg.Node == nil || !s.cfg.Access.Enabled() || r.Caller.Static && r.Caller.AllowsEverywhere(auth.Admin) {
+		return nil
+	}
+	return s.cfg.Node.CheckRegistry()
 }
 
 // mayBeLifted reports whether err refuses genuine credentials for a reason in the registry.

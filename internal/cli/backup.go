@@ -108,7 +108,7 @@ func restoreWarnings(summary *backup.Summary) (warnings []string) {
 		warnings = append(warnings, "dvr-size is that of the backup. If it was raised since, raise it again before you start the node on the old dvr-dir.")
 	}
 	if cfg.Cluster != "" && cfg.Cluster != "off" {
-		warnings = append(warnings, "the node is now a new single-node cluster. Check its cluster and join settings; other nodes must join it with an empty --data.")
+		warnings = append(warnings, "the node is now a new single-node cluster. Check its cluster and join settings. "+rejoinHint)
 	}
 	if !authenticates(cfg) {
 		warnings = append(warnings, "the restored configuration has no authentication.")

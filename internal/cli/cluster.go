@@ -43,7 +43,7 @@ type clusterCmd struct {
 		Data      string `required:"" placeholder:"DIR" env:"-" help:"The --data directory of the node, which must be stopped."`
 		Confirmed bool   `name:"yes-i-lost-the-majority" env:"-" help:"Confirm that a majority of the voters is permanently lost. Changes that were not replicated to this node are lost too."`
 		Snapshot  string `placeholder:"FILE" env:"-" help:"Backup to restore (GET /v1/cluster/snapshot). --data must not contain a registry."`
-	} `cmd:"" help:"Create a single-node cluster from a node's data or a backup, after a majority of the voters is permanently lost. The other nodes then join with an empty --data."`
+	} `cmd:"" help:"Create a single-node cluster from a node's data or a backup, after a majority of the voters is permanently lost. The other nodes then join without the folder registry in their --data."`
 }
 
 // maxJoinTokenTTL limits how long a forgotten join token can admit nodes.
@@ -77,7 +77,7 @@ func runCluster(ctx context.Context, name string, c *clusterCmd, stdout io.Write
 		if err := removeNode(ctx, &c.Remove.apiClient, path); err != nil {
 			return err
 		}
-		return c.Remove.printStatus(stdout, "%s was removed from the cluster; do not reuse its --data", c.Remove.Node)
+		return c.Remove.printStatus(stdout, "%s was removed from the cluster. Video that is only on its disk is unavailable; start it with the same --data to rejoin", c.Remove.Node)
 	case "cluster recover":
 		if c.Recover.Snapshot != "" {
 			return restoreCluster(c.Recover.Data, c.Recover.Snapshot, stdout)
@@ -157,7 +157,7 @@ func printJoinToken(c *clusterCmd, stdout io.Writer) error {
 // recoverCluster turns the registry of a stopped node into a single-node cluster.
 func recoverCluster(data string, confirmed bool, stdout io.Writer) error {
 	if !confirmed {
-		return &statusError{statusNotRun, errors.New("this creates a new cluster, which the remaining nodes must join with an empty --data. " +
+		return &statusError{statusNotRun, errors.New("this creates a new cluster, which the remaining nodes must join without their registry. " +
 			"If most voters can come back, start them instead. Otherwise pass --yes-i-lost-the-majority")}
 	}
 	dir := filepath.Join(data, "registry") // must match the path that gateway uses
@@ -183,7 +183,7 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 	restored, err := cluster.RestoreBackup(filepath.Join(data, "registry"), f)
 	switch {
 	case errors.Is(err, cluster.ErrConflict):
-		return &statusError{statusNotRun, fmt.Errorf("--data: %w; use an empty directory, or omit --snapshot to recover from the existing data", err)}
+		return &statusError{statusNotRun, fmt.Errorf("--data: %w; move the folder registry out of it, or omit --snapshot to recover from the existing data", err)}
 	case errors.Is(err, cluster.ErrDamaged):
 		return fmt.Errorf("%w. For a file of sluice backup, use sluice restore", err)
 	case err != nil:
@@ -199,7 +199,9 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 	return printRecoveryHint(stdout)
 }
 
+const rejoinHint = "On each other node, move the folder registry out of --data, and start it with --join. Keep the rest of --data, which holds its video."
+
 func printRecoveryHint(stdout io.Writer) error {
-	_, err := fmt.Fprintln(stdout, "The node is now a single-node cluster. Start it, then start the others with an empty --data and --join.")
+	_, err := fmt.Fprintln(stdout, "The node is now a single-node cluster. Start it. "+rejoinHint)
 	return err
 }

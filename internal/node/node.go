@@ -17,6 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // openTimeout limits opening the registry, which reads a million rooms in a few seconds.
@@ -165,7 +166,9 @@ func (n *Node) ReportLoad(source func() cluster.Load) { n.load.Store(&source) }
 // Load returns the load that this node reports to the others.
 func (n *Node) Load() cluster.Load {
 	if source := n.load.Load(); source != nil {
-		return (*source)()
+		load := (*source)()
+		load.Full = load.Full || n.Registry.Outdated() != nil
+		return load
 	}
 	return cluster.Load{Full: true}
 }
@@ -179,6 +182,18 @@ func (n *Node) Started() bool {
 	default:
 		return false
 	}
+}
+
+// CheckRegistry returns a problem if this node's copy of the registry may lack revocations that
+// the other nodes enforce. A node that is cut off from them cannot know that.
+func (n *Node) CheckRegistry() error {
+	if n.Registry.Outdated() != nil {
+		return problem.Newf("registry-unavailable", "This node's registry no longer follows the cluster. Use another node. This node's log has the cause.")
+	}
+	if !n.Started() {
+		return problem.New("starting")
+	}
+	return nil
 }
 
 // Accepting reports whether the node is running, and neither draining nor stopping.

@@ -25,7 +25,7 @@ func started(n *node.Node) probe { return probe{"started", n.Started} }
 
 // ready succeeds while the node accepts new sessions.
 func ready(n *node.Node) probe {
-	return probe{"ready", func() bool { return n.Accepting() && n.Started() }}
+	return probe{"ready", func() bool { return n.Accepting() && n.CheckRegistry() == nil }}
 }
 
 func (p probe) ServeHTTP(w http.ResponseWriter, _ *http.Request) {

@@ -58,8 +58,8 @@ func (c Client) Owner() memory.Owner {
 
 // Authorize checks the names and the key of a request.
 func (s *Stages) Authorize(ctx context.Context, r bridge.Request, grant auth.Grant) (Client, error) {
-	if !s.Node.Started() {
-		return Client{}, problem.New("starting")
+	if err := s.Node.CheckRegistry(); err != nil {
+		return Client{}, err
 	}
 	if !name.Valid(r.Room) || r.Publication != "" && !name.Valid(r.Publication) {
 		return Client{}, problem.Newf("not-found", "The name of a room or publication has 1 to 64 ASCII letters, digits, dots, underscores or hyphens.")

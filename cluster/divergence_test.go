@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/test/testwait"
+)
+
+// copyDir returns a copy of the directory of a stopped node.
+func (s *testNode) copyDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(s.dir)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func restartAll(t *testing.T, nodes, all []*testNode) {
+	t.Helper()
+	for _, s := range nodes {
+		s.start(t, joining(all, len(all)))
+	}
+	for _, s := range nodes {
+		s.awaitReady(t)
+	}
+}
+
+// Two voters are restored from older copies than the third. Their new history may be shorter or
+// longer than the third's, and may use the same term for other entries.
+func TestNodeAheadOfRestoredMajorityLeaves(t *testing.T) {
+	for _, sameTerm := range []bool{false, true} {
+		for _, laterWrites := range []int{0, 40} {
+			t.Run(fmt.Sprintf("same term %t, %d later writes", sameTerm, laterWrites), func(t *testing.T) {
+				simulate(t, func(t *testing.T) { testNodeAheadOfRestoredMajority(t, sameTerm, laterWrites) })
+			})
+		}
+	}
+}
+
+func testNodeAheadOfRestoredMajority(t *testing.T, sameTerm bool, laterWrites int) {
+	nodes := startCluster(t, 3)
+	ahead, restored := nodes[0], nodes[1:]
+	stopAll := func() {
+		for _, s := range nodes {
+			s.stop(t)
+		}
+	}
+	stopAll()
+	copies := []string{restored[0].copyDir(t), restored[1].copyDir(t)}
+	restartAll(t, nodes, nodes)
+	createRooms(t, ahead.Node, 0, 30)
+	term := ahead.Status().Term
+	stopAll()
+
+	if !sameTerm {
+		term += 10
+	}
+	for i, s := range restored {
+		s.dir = copies[i]
+		setTerm(t, s.dir, term-1)
+	}
+	restartAll(t, restored, nodes)
+	createRooms(t, restored[0].Node, 100, 100+laterWrites)
+	ahead.start(t, joining(nodes, 3))
+	testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(ahead.Outdated(), errDiverged) })
+	select {
+	case <-ahead.Ready():
+		t.Error("the node is ready")
+	default:
+	}
+	claimWithRetry(t, restored[0], "room")
+	for _, s := range restored {
+		if err := s.Outdated(); err != nil {
+			t.Errorf("%s: %v", s.name, err)
+		}
+	}
+
+	stopAll()
+	if err := Recover(ahead.dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := open(t, ahead.dir).Room("room-029"); !ok {
+		t.Error("the node has lost the changes that only it had")
+	}
+}
+
+func setTerm(t *testing.T, dir string, term uint64) {
+	t.Helper()
+	store, err := openLogStore(dir+"/"+logFile, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored, err := store.GetUint64(termKey)
+	if err := errors.Join(err, store.SetUint64(termKey, max(stored, term)), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Raft's commit index is zero after a restart.
+func TestStoredCommitIndexNeverFalls(t *testing.T) {
+	store, err := openLogStore(t.TempDir()+"/"+logFile, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	for i, commit := range []uint64{0, 1, 0} {
+		store.commit.Store(new(func() uint64 { return commit }))
+		if err := store.StoreLog(&raft.Log{Index: uint64(i + 1), Term: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := store.committed(); got != 1 {
+		t.Errorf("got %d, want 1", got)
+	}
+}
+
+func TestFollowerWithFullLogStaysCurrent(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		logs, states := map[string]*disk{}, map[string]*disk{}
+		leader, others := leaderOf(t, startCluster(t, 3, func(c *Config) {
+			logs[c.Node], states[c.Node] = &disk{}, &disk{}
+			c.logFault, c.stateFault = logs[c.Node].fault, states[c.Node].fault
+		}))
+		full := others[0]
+		hasRoom := func(name string) func() bool {
+			return func() bool { _, ok := full.Room(name); return ok && full.Outdated() == nil }
+		}
+		logs[full.name].full.Store(true)
+		createRooms(t, leader.Node, 0, 1)
+		testwait.Eventually(t, "the change to arrive without the log", hasRoom("room-000"))
+
+		states[full.name].full.Store(true)
+		createRooms(t, leader.Node, 1, 2)
+		testwait.Eventually(t, "the node to report that it is outdated", func() bool { return full.Outdated() != nil })
+
+		logs[full.name].full.Store(false)
+		states[full.name].full.Store(false)
+		testwait.Eventually(t, "the node to catch up", hasRoom("room-001"))
+	})
+}

@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/bbolt"
+)
+
+// keptStateFile holds the state of a node whose log has stopped: a former voter, or one whose log
+// could not be written. If the voters are lost, it may be the only current copy of the registry.
+// Only Recover and BackupDir read it, and the node deletes it once it has caught up again.
+const keptStateFile = "kept.db"
+
+// keepNewerState renames a state file in dir to keptStateFile if it is ahead of the log and of
+// that file. No state file may be open. A node that was never a voter keeps nothing.
+func keepNewerState(dir string, store *logStore) error {
+	last, err := store.LastIndex()
+	if err != nil || last == 0 {
+		return err
+	}
+	paths, err := filepath.Glob(filepath.Join(dir, "fsm-*"))
+	kept := filepath.Join(dir, keptStateFile)
+	for _, path := range paths {
+		if appliedIndexOf(path) > max(last, appliedIndexOf(kept)) {
+			err = errors.Join(err, syncFile(path), os.Rename(path, kept))
+		}
+	}
+	return err
+}
+
+// appliedIndexOf returns the index of a state file, or 0 if it is missing or damaged.
+func appliedIndexOf(path string) (applied uint64) {
+	if checkPages(path) != nil {
+		return 0
+	}
+	db, err := tryOpen(path, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = db.Close() }() // read-only
+	if checkState(db) == nil {
+		_ = db.View(func(tx *bbolt.Tx) error { // fails only after Close
+			applied = getUint(tx, appliedKey)
+			return nil
+		})
+	}
+	return applied
+}
+
+func syncFile(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0) //nolint:gosec // the path is in the registry's directory
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// closeState closes the state file, and keeps it if it is ahead of the log.
+func (n *Node) closeState() error {
+	if last, err := n.store.LastIndex(); err != nil || last == 0 || n.machine.applied.Load() <= last {
+		return errors.Join(err, n.machine.Close())
+	}
+	if err := n.machine.current.db.Close(); err != nil {
+		return err
+	}
+	return keepNewerState(n.machine.dir, n.store)
+}
+
+// adoptKeptState installs keptStateFile if it exists and is newer than the state.
+func (m *machine) adoptKeptState(dir string) error {
+	err := m.adoptFile(filepath.Join(dir, keptStateFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
