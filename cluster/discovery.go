@@ -33,6 +33,8 @@ type discovery struct {
 	expect      int
 	warnAfter   time.Duration
 	voters      func() []string // as the leader last named them
+	process     string          // see greeting.Process
+	hasJoined   func() bool     // whether this process has registered
 
 	bootstrapState *bootstrapState
 	inJoinList     atomic.Bool // Config.Join includes this node
@@ -65,7 +67,7 @@ func (d *discovery) discoverCluster(ctx context.Context) error {
 			if cluster != "" || err != nil {
 				return err
 			}
-		} else {
+		} else if len(describeClusters(seen)) < 2 { // otherwise only the operator can choose
 			if i := slices.IndexFunc(seen, func(g greeting) bool { return g.Cluster != "" }); i >= 0 {
 				return d.store.setCluster(seen[i].Cluster)
 			}
@@ -96,15 +98,18 @@ func (d *discovery) greetAll(ctx context.Context, logged map[string]bool) discov
 	for i, address := range candidateAddresses {
 		running.Go(func() {
 			sentAt := time.Now()
-			g, err := d.layer.exchange(ctx, address, "", d.greeting())
-			if err == nil && g.Voter == d.view.voter {
-				d.inJoinList.Store(true)
+			local := d.greeting()
+			if local.Waiting {
+				local.Cluster = "" // or an older node would record the address
 			}
+			g, err := d.layer.exchange(ctx, address, "", local)
 			switch {
 			case err != nil && ctx.Err() != nil: // says nothing about the address
 			case err != nil:
 				reasons[i] = describeDialError(address, err)
-			case g.Voter != d.view.voter:
+			case g.Process == d.process:
+				d.inJoinList.Store(true)
+			default:
 				if reason := d.checkCompatible(g, skew(g.Time, sentAt, time.Now()), logged); reason != "" {
 					reasons[i] = fmt.Sprintf("node %s at %s: %s", g.Node, address, reason)
 				} else {
@@ -129,18 +134,40 @@ func (d *discovery) greetAll(ctx context.Context, logged map[string]bool) discov
 	return r
 }
 
+// probe returns the greetings of the nodes that respond at the addresses, in no order. It
+// tells them nothing about this node.
+func (d *discovery) probe(ctx context.Context, addresses []string) (seen []greeting) {
+	var mu sync.Mutex // guards seen
+	var running sync.WaitGroup
+	for _, address := range slices.Compact(slices.Sorted(slices.Values(addresses))) {
+		running.Go(func() {
+			if g, err := d.layer.exchange(ctx, address, "", greeting{}); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				seen = append(seen, g)
+			}
+		})
+	}
+	running.Wait()
+	return seen
+}
+
 // checkCompatible returns the reason why the sender of g cannot share a cluster with
-// this node, and logs each reason once per sender. For a compatible node it records the
-// address and returns "".
+// this node, and logs each reason once per sender. For a compatible node it returns "",
+// and records the address unless only this node has a cluster.
 func (d *discovery) checkCompatible(g greeting, skew time.Duration, logged map[string]bool) (reason string) {
 	local := d.store.cluster()
 	switch {
 	case skew > maxSkew:
 		reason = "its clock differs by more than 10 s: set the clocks of both"
 	case local != "" && g.Cluster != "" && local != g.Cluster:
-		reason = "it belongs to another cluster: start one of them with an empty directory"
+		reason = "it belongs to another cluster: " + foreignClusterAdvice
+	case g.Voter == d.view.voter:
+		reason = "it runs on a copy of the same data: " + copyAdvice
 	case g.Node == d.view.name:
 		reason = "it has the same name: rename one of them with --node"
+	case local != "" && g.Cluster == "": // it may have the name of a member
+		return ""
 	default:
 		d.view.addressBook.add(g)
 		return ""
@@ -169,7 +196,7 @@ func (d *discovery) serveGreeting(c net.Conn) {
 	if remote.Asks != 0 {
 		local.Granted = d.bootstrapState.grantPromise(remote)
 	}
-	if remote.Cluster != "" && remote.Cluster == local.Cluster {
+	if remote.Waiting || remote.Cluster != "" && remote.Cluster == local.Cluster {
 		d.view.addressBook.add(remote)
 	}
 	if err := json.NewEncoder(c).Encode(local); err != nil {
@@ -181,6 +208,14 @@ func (d *discovery) greeting() greeting {
 	g := greeting{
 		Node: d.view.name, Voter: d.view.voter, Address: d.port.Address(), Cluster: d.store.cluster(), Time: time.Now(), Version: d.version,
 		Term: d.view.raft.CurrentTerm(), Round: d.bootstrapState.current(), Votes: d.view.isVoter() && d.view.disk.err() == nil,
+		Process: d.process,
+	}
+	// Before it has joined, only a node with a log needs to be found: for an election.
+	isSuspended := d.view.suspended.Load()
+	g.Waiting = g.Cluster != "" && (isSuspended || !d.hasJoined() && d.view.raft.LastIndex() == 0)
+	if isSuspended {
+		g.Votes = false
+		return g
 	}
 	// Report only a leader that raft or a feed confirms. Otherwise nodes without a
 	// quorum would keep telling each other about a leader that is gone.
@@ -201,7 +236,7 @@ func (d *discovery) greeting() greeting {
 // of the latter, as a bootstrap requires. problems describes the host names that did not resolve.
 func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []string) {
 	members, voters := *d.view.machine.members.Load(), d.voters()
-	var others, joined []string
+	var others []string
 	for _, m := range members {
 		switch {
 		case m.Voter == d.view.voter || m.Address == "":
@@ -211,6 +246,19 @@ func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []st
 			others = append(others, m.Address)
 		}
 	}
+	joined, problems := d.joinAddresses(ctx)
+	if len(members) > 0 {
+		joined = sampleAddresses(joined, maxGreetedMembers)
+	} else if held, ok := d.bootstrapState.holder(); ok { // it leads first, and may not be in Config.Join
+		joined = append(joined, held.Address)
+	}
+	list = slices.Concat(list, sampleAddresses(others, max(0, maxGreetedMembers-len(list))), joined)
+	slices.Sort(list)
+	return slices.Compact(list), problems
+}
+
+// joinAddresses returns what Config.Join resolves to, and describes the host names that did not resolve.
+func (d *discovery) joinAddresses(ctx context.Context) (list, problems []string) {
 	for _, address := range d.join {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
@@ -221,17 +269,10 @@ func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []st
 			problems = append(problems, fmt.Sprintf("%s has no address: %v", host, err))
 		}
 		for _, ip := range found {
-			joined = append(joined, net.JoinHostPort(ip.String(), port))
+			list = append(list, net.JoinHostPort(ip.String(), port))
 		}
 	}
-	if len(members) > 0 {
-		joined = sampleAddresses(joined, maxGreetedMembers)
-	} else if held, ok := d.bootstrapState.holder(); ok { // it leads first, and may not be in Config.Join
-		joined = append(joined, held.Address)
-	}
-	list = slices.Concat(list, sampleAddresses(others, max(0, maxGreetedMembers-len(list))), joined)
-	slices.Sort(list)
-	return slices.Compact(list), problems
+	return list, problems
 }
 
 // sampleAddresses shuffles list and returns up to limit of its addresses.

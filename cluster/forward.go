@@ -57,8 +57,8 @@ func (n *Node) commit(ctx context.Context, data []byte) (commitResult, error) {
 		case voter != "" && voter != n.voter:
 			err = n.client.callLeader(ctx, voter, changed, "write", data, &d)
 		}
-		if err == nil {
-			return d, nil
+		if err == nil || errors.Is(err, errTaken) {
+			return d, err
 		}
 		if !errors.Is(err, errNotLeader) {
 			lastErr = err
@@ -147,6 +147,8 @@ func (c *peerClient) call(ctx context.Context, node, endpoint string, body []byt
 		return json.Unmarshal(text, out)
 	case http.StatusMisdirectedRequest:
 		return errNotLeader
+	case http.StatusConflict:
+		return errTaken
 	default:
 		return fmt.Errorf("node %s: %s: %s", node, res.Status, bytes.TrimSpace(text))
 	}

@@ -20,6 +20,8 @@ type greeting struct {
 	Cluster string // ID of the sender's cluster; empty if it has none yet
 	Time    time.Time
 	Version int
+	Process string `json:",omitempty"` // random for each start; older nodes send none
+	Waiting bool   `json:",omitempty"` // another process may hold Node or Voter, so Address must not be used for them
 
 	Leader nodeAddress // zero if unknown
 	Term   uint64
@@ -90,13 +92,18 @@ type addressBook struct {
 	known map[string]greeting
 }
 
+// add records the addresses in g. If its sender is waiting, add withdraws that one's address instead.
 func (b *addressBook) add(g greeting) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.known == nil {
 		b.known = map[string]greeting{}
 	}
-	b.known[g.Voter] = g
+	if !g.Waiting {
+		b.known[g.Voter] = g
+	} else if b.known[g.Voter].Process == g.Process {
+		delete(b.known, g.Voter)
+	}
 	if l := g.Leader; l.Voter != "" {
 		if _, known := b.known[l.Voter]; !known {
 			b.known[l.Voter] = greeting{Node: l.Node, Voter: l.Voter, Address: l.Address, Time: g.Time}

@@ -56,6 +56,8 @@ func (n *Node) reply(w http.ResponseWriter, out any, err error) {
 	switch {
 	case errors.Is(err, errNotLeader):
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
+	case errors.Is(err, errTaken): // an older node retries an HTTP error, but not a refused command
+		http.Error(w, err.Error(), http.StatusConflict)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
@@ -69,6 +71,9 @@ func (n *Node) reply(w http.ResponseWriter, out any, err error) {
 func (n *Node) serveWrite(r *http.Request, body []byte) (any, error) {
 	if !n.view.isLeader() {
 		return nil, errNotLeader
+	}
+	if n.isJoinTaken(body) {
+		return nil, errTaken
 	}
 	d, err := n.apply(r.Context(), body)
 	return d, err

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -32,8 +30,10 @@ func useClusterTimeouts(c *raft.Config) {
 // newRaftTransport returns the transport that carries raft over the cluster port.
 func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 	n.layer = newStreamLayer(n.port, n.name, n.store.cluster)
-	n.layer.fault, n.layer.addressOf, n.layer.ctx = n.netFault, n.view.addressOf, n.ctx
+	n.layer.fault, n.layer.addresses, n.layer.ctx = n.netFault, n, n.ctx
 	n.layer.accepts, n.layer.minVersion = n.acceptsRaftFrom, n.minPeerVersion
+	n.view.suspended.Store(true) // until register has looked for another holder
+	n.layer.isSuspended = n.view.suspended.Load
 	n.layer.leads = func() bool {
 		leader, _ := n.view.lead.get()
 		return leader == n.voter
@@ -69,6 +69,7 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 	n.running.Go(func() { follow.run(n.ctx) })
 	n.running.Go(func() { n.disk.run(n.ctx, n.layer.setIsolated) })
 	n.running.Go(func() { n.liveness.run(n.ctx) })
+	n.running.Go(func() { n.discovery.warnOfForeignClusters(n.ctx) })
 	n.running.Go(func() {
 		if err := n.joinCluster(n.ctx); err != nil && n.ctx.Err() == nil {
 			n.log.Error("this node could not join the cluster", "err", err)
@@ -105,44 +106,6 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	return nil
 }
 
-// register adds this node to the registry as a new incarnation. It retries until there
-// is a leader or ctx is done.
-func (n *Node) register(ctx context.Context) error {
-	for {
-		data, err := newCommand(joinNode, newRequest(), n.asMember())
-		if err != nil {
-			return err
-		}
-		try, cancel := context.WithTimeout(ctx, writeTimeout)
-		d, err := n.commit(try, data)
-		cancel()
-		res := d.Result
-		if res.Member != nil { // heartbeats must begin before this node has caught up
-			n.setSelf(*res.Member)
-			return nil
-		}
-		if err == nil {
-			err = res.Code.err()
-		}
-		if !errors.Is(err, ErrNoLeader) {
-			return fmt.Errorf("join: %w", err)
-		}
-		n.log.Debug("waiting for a leader to join the cluster", "err", err)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-	}
-}
-
-// rejoin registers this node again after it was marked dead. After a failure, the next
-// heartbeat interval tries again.
-func (n *Node) rejoin(ctx context.Context) {
-	n.log.Warn("this node was marked dead, rejoining")
-	if err := n.register(ctx); err != nil && ctx.Err() == nil {
-		n.log.Warn("failed to rejoin, will retry", "err", err)
-	}
-}
-
 // setSelf stores m as this node's member record, unless a later incarnation is stored.
 func (n *Node) setSelf(m Member) {
 	for {
@@ -159,7 +122,8 @@ func (n *Node) trackMembers(next func(Change)) func(Change) {
 	return func(c Change) {
 		if m := c.Member; m != nil {
 			n.view.addressBook.remove(m.Voter) // the registry's address is more recent
-			if self := n.self.Load(); m.Voter == n.voter && self != nil && m.Incarnation >= self.Incarnation && (m.State != Dead || c.Removed) {
+			// Any other incarnation with this voter ID is that of another process.
+			if self := n.self.Load(); m.Voter == n.voter && self != nil && (m.Incarnation == self.Incarnation && (m.State != Dead || c.Removed) || n.isOwnJoin(*m)) {
 				n.setSelf(*m)
 			}
 			if c.Removed && m.Voter == n.voter && m.Incarnation == n.Self().Incarnation {

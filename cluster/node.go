@@ -85,6 +85,7 @@ type Node struct {
 	ties             tieBreaker
 	committedAtStart entryDigest // see checkHistory
 	diverged         atomic.Bool
+	pendingJoins     atomic.Int32 // calls of tryJoin
 
 	forgetAfter time.Duration
 	voterList   voterList

@@ -17,7 +17,10 @@ import (
 // address but a new voter ID, and must not answer for a log that it no longer has. So
 // every raft connection is dialed for one voter ID, which is verified before use.
 
-var errWrongPeer = errors.New("cluster: unexpected raft peer")
+var (
+	errWrongPeer = errors.New("cluster: unexpected raft peer")
+	errSuspended = errors.New("cluster: this node or its raft peer is waiting to join")
+)
 
 // voterTransport addresses every RPC to NODE@HOST:PORT#VOTER, which is also the
 // key of raft's connection pool.
@@ -76,6 +79,9 @@ func retryVote(send func() error) error {
 // greeting is sent last: a process that answers it cannot have been replaced before
 // the raft connection opened.
 func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string) (net.Conn, error) {
+	if l.isSuspended() {
+		return nil, errSuspended
+	}
 	var second *layerConn
 	var secondErr error
 	var dialing sync.WaitGroup
@@ -96,6 +102,8 @@ func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string
 		switch {
 		case peer.Voter != voter:
 			return fmt.Errorf("%w: node %s no longer has the data of voter %s", errWrongPeer, node, voter)
+		case peer.Waiting || l.isSuspended():
+			return errSuspended
 		case peer.Version < l.minVersion():
 			return fmt.Errorf("%w: node %s must be upgraded", errWrongPeer, node)
 		}

@@ -35,8 +35,9 @@ func (n *Node) reconcile(ctx context.Context) {
 		}
 		return
 	}
-	// The previous leader may have marked this node dead, which others learn from their heartbeats.
-	if m, _ := n.machine.member(n.name); m.State == Dead && m.Incarnation == n.Self().Incarnation {
+	// The previous leader may have marked this node dead or replaced it, which others learn from their heartbeats.
+	m, _ := n.machine.member(n.name)
+	if own := n.Self().Incarnation; m.State == Dead && m.Incarnation == own || own != 0 && m.Incarnation > own {
 		n.rejoin(ctx)
 		return
 	}

@@ -40,20 +40,21 @@ const (
 // streamLayer implements raft.StreamLayer on the cluster port. Raft addresses have the
 // form NODE@HOST:PORT, and host names are resolved on every dial.
 type streamLayer struct {
-	port       *link.Port
-	listener   net.Listener
-	node       string
-	onGreeting func(net.Conn) // handles greeting connections
-	cluster    func() string  // returns this node's cluster ID
-	addressOf  func(node string) (address string, err error)
-	accepts    func(node string) bool // whether the node may open a raft connection
-	leads      func() bool            // whether this node is the leader
-	minVersion func() int             // returns the version that a peer needs to receive the log
-	ctx        context.Context        //nolint:containedctx // the node's lifetime; raft passes no context
-	raft       chan net.Conn
-	fault      func() error // injects network errors in tests; otherwise nil
-	done       chan struct{}
-	running    sync.WaitGroup // accepted connections, until raft takes them or the greeting ends
+	port        *link.Port
+	listener    net.Listener
+	node        string
+	onGreeting  func(net.Conn) // handles greeting connections
+	cluster     func() string  // returns this node's cluster ID
+	addresses   raft.ServerAddressProvider
+	accepts     func(node string) bool // whether the node may open a raft connection
+	leads       func() bool            // whether this node is the leader
+	isSuspended func() bool            // whether this node must send no raft requests
+	minVersion  func() int             // returns the version that a peer needs to receive the log
+	ctx         context.Context        //nolint:containedctx // the node's lifetime; raft passes no context
+	raft        chan net.Conn
+	fault       func() error // injects network errors in tests; otherwise nil
+	done        chan struct{}
+	running     sync.WaitGroup // accepted connections, until raft takes them or the greeting ends
 
 	mu        sync.Mutex          // guards the rest
 	conns     map[*layerConn]bool // true if the connection carries raft
@@ -213,8 +214,8 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 		if retry.Sleep(l.ctx, pause) != nil {
 			return nil, err
 		}
-		if moved, lookupErr := l.addressOf(node); lookupErr == nil {
-			at = moved
+		if current, lookupErr := l.addresses.ServerAddr(raft.ServerID(voter)); lookupErr == nil { // the voter may have a new name too
+			node, at, _ = strings.Cut(string(current), "@")
 		}
 	}
 }

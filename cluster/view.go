@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -18,6 +19,7 @@ type clusterView struct {
 
 	lead        *leaderTracker
 	addressBook addressBook
+	suspended   atomic.Bool // another process may hold this node's name or voter ID; see register.go
 }
 
 // watchLeader copies raft's leader changes to v.lead until ctx is done.
@@ -40,8 +42,10 @@ func (v *clusterView) watchLeader(ctx context.Context) {
 	}
 }
 
-// isLeader reports whether this node is the leader and its disk is responsive.
-func (v *clusterView) isLeader() bool { return v.raft.State() == raft.Leader && !v.disk.hung.Load() }
+// isLeader reports whether this node is the leader, is not suspended and has a responsive disk.
+func (v *clusterView) isLeader() bool {
+	return v.raft.State() == raft.Leader && !v.suspended.Load() && !v.disk.hung.Load()
+}
 
 // raftHasLeader reports whether raft knows a leader and the local disk is responsive.
 func (v *clusterView) raftHasLeader() bool {

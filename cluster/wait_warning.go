@@ -70,6 +70,9 @@ func (d *discovery) describeClusterWait(ctx context.Context, seen []greeting) st
 	if held, ok := d.bootstrapState.holder(); ok {
 		return fmt.Sprintf("the node at %s, which started to bootstrap the cluster", held.Address)
 	}
+	if clusters := describeClusters(seen); len(clusters) > 1 {
+		return fmt.Sprintf("a single cluster in --join, which has %s: %s", strings.Join(clusters, " and "), foreignClusterAdvice)
+	}
 	if d.expect == 0 && len(seen) == 0 {
 		return "a node of the cluster: none was found"
 	}

@@ -1,0 +1,210 @@
+package cluster
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/test/testwait"
+)
+
+func (l *logBuffer) capture(c *Config) { c.Log = slog.New(slog.NewTextHandler(l, nil)) }
+
+// copyOf restarts s, and returns a stopped node with a copy of its directory.
+func copyOf(t *testing.T, s *testNode, name string, nodes []*testNode) *testNode {
+	t.Helper()
+	copied := newTestNode(t, 0)
+	copied.name = name
+	s.stop(t)
+	if err := os.CopyFS(copied.dir, os.DirFS(s.dir)); err != nil {
+		t.Fatal(err)
+	}
+	s.start(t, joining(nodes, 0))
+	s.awaitReady(t)
+	return copied
+}
+
+func wantNotReady(t *testing.T, s *testNode) {
+	t.Helper()
+	select {
+	case <-s.Ready():
+		t.Fatalf("got %s ready as %+v, want it to wait", s.name, s.Self())
+	default:
+	}
+}
+
+// wantUndisturbed checks that the nodes know want as a member, and reach it at its address.
+func wantUndisturbed(t *testing.T, nodes []*testNode, want Member) {
+	t.Helper()
+	for _, s := range nodes {
+		if got, _ := s.Member(want.Node); got != want {
+			t.Errorf("%s: got %+v, want %+v", s.name, got, want)
+		}
+		if got, _ := s.view.addressOf(want.Node); got != want.Address {
+			t.Errorf("%s: got the address %s, want %s", s.name, got, want.Address)
+		}
+	}
+}
+
+func TestDuplicateWaits(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"copy", "renamed copy", "same name"} {
+		for role, size := range map[string]int{"leader": 3, "voter": 3, "follower": 4, "sole voter": 2} {
+			t.Run(kind+"/"+role, func(t *testing.T) {
+				simulate(t, func(t *testing.T) { testDuplicateWaits(t, kind, role, size) })
+			})
+		}
+	}
+}
+
+func testDuplicateWaits(t *testing.T, kind, role string, size int) {
+	nodes := startCluster(t, size)
+	original := nodes[slices.IndexFunc(nodes, func(s *testNode) bool { return s.view.isVoter() != (role == "follower") })]
+	duplicate, advice := newTestNode(t, 0), "--node"
+	duplicate.name = original.name
+	switch kind {
+	case "copy":
+		duplicate, advice = copyOf(t, original, original.name, nodes), "folder registry"
+	case "renamed copy":
+		duplicate, advice = copyOf(t, original, "copy", nodes), "folder registry"
+	}
+	time.Sleep(newLeaderGrace)
+	leader, others := leaderOf(t, nodes)
+	if role == "leader" && leader != original || role == "voter" && leader == original {
+		next := original
+		if role == "voter" {
+			next = others[0]
+		}
+		if err := leader.HandOver(t.Context(), next.name); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(newLeaderGrace)
+		leader = next
+	}
+	want, before := original.Self(), leader.Status()
+
+	var text logBuffer
+	duplicate.start(t, joining(nodes, 0), text.capture)
+	time.Sleep(4 * warnAfter)
+	wantNotReady(t, duplicate)
+	wantUndisturbed(t, nodes, want)
+	if got := leader.Status(); got.Term != before.Term || got.Applied != before.Applied {
+		t.Errorf("got %+v, want it unchanged from %+v", got, before)
+	}
+	if !slices.ContainsFunc(strings.Split(text.String(), "\n"), func(line string) bool {
+		return strings.Contains(line, "level=ERROR") && strings.Contains(line, original.address) && strings.Contains(line, advice)
+	}) {
+		t.Errorf("got no error with %s and %q in:\n%s", original.address, advice, text.String())
+	}
+
+	if leader != original { // the other voters elect a leader without the duplicate
+		leader.stop(t)
+		nodes = slices.DeleteFunc(nodes, func(s *testNode) bool { return s == leader })
+		time.Sleep(2 * newLeaderGrace)
+		wantNotReady(t, duplicate)
+	}
+	duplicate.stop(t)
+	claimWithRetry(t, original, "room")
+	wantUndisturbed(t, nodes, want)
+}
+
+// A copy must not use the vote of the original, even if the cluster has no leader to refuse it.
+func TestCopyStartsNoElection(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
+		leader, others := leaderOf(t, nodes)
+		original, other := others[0], others[1]
+		time.Sleep(deadAfter)
+		leader.stop(t)
+		other.stop(t)
+		original.stop(t)
+		copied := newTestNode(t, 4)
+		if err := os.CopyFS(copied.dir, os.DirFS(original.dir)); err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range []*testNode{original, other} {
+			s.start(t, joining(nodes, 0), func(c *Config) {
+				c.tune = func(c *raft.Config) { c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour }
+			})
+		}
+		term := other.Status().Term
+		time.Sleep(deadAfter)
+		copied.start(t, joining(nodes, 0))
+		time.Sleep(4 * warnAfter)
+		if got := other.Status(); got.Term != term {
+			t.Errorf("got %+v, want no election after term %d", got, term)
+		}
+	})
+}
+
+// A copy takes the place of a node that is cut off. The node does not adopt the copy's
+// incarnation, and rejoins when the copy has stopped.
+func TestDisplacedNodeRejoins(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"n1", "copy"} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				nodes := startCluster(t, 3)
+				original, network := nodes[0], &netSwitch{}
+				copied := copyOf(t, original, name, nodes)
+				original.stop(t)
+				original.start(t, joining(nodes, 0), func(c *Config) { c.netFault = network.fault })
+				original.awaitReady(t)
+				before := original.Self()
+				network.cut(original, true)
+				copied.start(t, joining(nodes, 0))
+				copied.awaitReady(t)
+				want := copied.Self()
+				network.cut(original, false)
+				time.Sleep(4 * warnAfter)
+				if got := original.Self(); got != before {
+					t.Errorf("got %+v, want it unchanged from %+v", got, before)
+				}
+				wantUndisturbed(t, nodes[1:], want)
+				copied.stop(t)
+				testwait.Eventually(t, "the original rejoins", func() bool { return original.Self().Incarnation > want.Incarnation })
+				time.Sleep(newLeaderGrace)
+				wantUndisturbed(t, nodes[1:], original.Self())
+				if !original.view.raftHasLeader() {
+					t.Error("the original does not receive the log")
+				}
+			})
+		})
+	}
+}
+
+// A node whose previous process is gone waits no longer than it takes to notice that.
+func TestSuccessorJoinsSoon(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(s, spare *testNode){
+		"restart":     func(_, _ *testNode) {},
+		"rename":      func(s, spare *testNode) { s.name = spare.name },
+		"new address": func(s, spare *testNode) { s.address = spare.address },
+		"new disk":    func(s, spare *testNode) { s.dir = spare.dir },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				nodes := startCluster(t, 3)
+				_, others := leaderOf(t, nodes)
+				s, spare := others[0], newTestNode(t, 4)
+				s.stop(t)
+				change(s, spare)
+				start := time.Now()
+				s.start(t, joining(nodes, 0))
+				s.awaitReady(t)
+				if took, limit := time.Since(start), deadAfter+2*heartbeatInterval; took > limit {
+					t.Errorf("took %s, want at most %s", took, limit)
+				}
+				time.Sleep(newLeaderGrace)
+				if !s.view.isVoter() || !s.view.raftHasLeader() {
+					t.Errorf("got %+v, want the node to vote and to receive the log", s.Status())
+				}
+			})
+		})
+	}
+}
