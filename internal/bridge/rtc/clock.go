@@ -9,8 +9,8 @@ import (
 )
 
 // Sender reports correct a skew between these limits. A smaller one is noise, and a larger one
-// means that the reports of the two tracks are not from one clock.
-const minSkew, maxSkew = 10 * time.Millisecond, 5 * time.Second
+// than a cached keyframe explains means that the reports of the two tracks are not from one clock.
+const minSkew, maxSkew = 10 * time.Millisecond, 15 * time.Second
 
 // clock converts the RTP timestamps of a pulled track to the time that both tracks share.
 type clock struct {
@@ -46,6 +46,14 @@ func (c *clock) alignTo(reference *clock) {
 	} else {
 		c.skew = 0
 	}
+}
+
+// jumpTo is like alignTo, but moves c at once. It returns by how much.
+func (c *clock) jumpTo(reference *clock) time.Duration {
+	c.alignTo(reference)
+	step := c.skew
+	c.offset, c.skew = c.offset+step, 0
+	return step
 }
 
 func (c *clock) reportTime() time.Duration {

@@ -25,6 +25,9 @@ type depacketizer struct {
 	newest    uint64 // extended sequence number; 0 before the first packet
 	format    *bridge.Format
 	clock     clock
+	began     time.Time    // the arrival of the first payload; zero before it
+	first     bridge.Frame // while it waits for sender reports
+	flowing   bool         // the reader has returned a frame
 }
 
 // push adds a packet. A server may change to another negotiated codec at any time.
@@ -42,7 +45,11 @@ func (d *depacketizer) push(p *rtp.Packet, codec webrtc.RTPCodecCapability, arri
 		if err != nil {
 			return fmt.Errorf("%w: a codec that was not offered", bridge.ErrMalformed)
 		}
-		d.assembler, d.mimeType, d.format, d.clock = assembler, codec.MimeType, nil, clock{rate: int64(codec.ClockRate)}
+		next := clock{rate: int64(codec.ClockRate)}
+		if d.assembler == nil { // a report may precede the first packet
+			d.began, next.report = arrived, d.clock.report
+		}
+		d.assembler, d.mimeType, d.format, d.clock = assembler, codec.MimeType, nil, next
 	}
 	if d.assembler != nil {
 		d.assembler.Push(&egress.Packet{Seq: seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: arrived})
@@ -72,10 +79,10 @@ func (d *depacketizer) next(now time.Time) (bridge.Frame, bool) {
 	return bridge.Frame{}, false
 }
 
-// size returns the bytes of the packets that are not in a frame yet.
+// size returns the bytes of the packets that are not in a frame yet, and of a frame that waits.
 func (d *depacketizer) size() int {
 	if d.assembler == nil {
 		return 0
 	}
-	return d.assembler.Buffered()
+	return d.assembler.Buffered() + len(d.first.Data)
 }

@@ -152,10 +152,7 @@ func (r *reader) deliver(a arrival) {
 // Read implements bridge.Reader.
 func (r *reader) Read() (bridge.Frame, error) {
 	for lastMedia := time.Now(); r.err() == nil; {
-		if f, ok := r.audio.next(r.now); ok {
-			return f, nil
-		}
-		if f, ok := r.video.next(r.now); ok {
+		if f, ok := r.next(); ok {
 			return f, nil
 		}
 		if size := r.audio.size() + r.video.size(); r.report != nil && size != r.reported {
@@ -185,7 +182,9 @@ func (r *reader) Read() (bridge.Frame, error) {
 func (r *reader) handle(a arrival) {
 	if a.report != nil {
 		a.track.clock.report = a.report
-		r.video.clock.alignTo(&r.audio.clock) // moving the audio would be audible
+		if r.audio.flowing && r.video.flowing {
+			r.video.clock.alignTo(&r.audio.clock) // moving the audio would be audible
+		}
 		return
 	}
 	r.now = a.at
@@ -198,7 +197,10 @@ func (r *reader) handle(a arrival) {
 func (r *reader) Meter(report func(change int)) { r.report = report }
 
 // Release implements bridge.Reader.
-func (r *reader) Release() { r.audio.assembler, r.video.assembler = nil, nil }
+func (r *reader) Release() {
+	r.audio.assembler, r.video.assembler = nil, nil
+	r.audio.first, r.video.first = bridge.Frame{}, bridge.Frame{}
+}
 
 // RequestKeyframe implements bridge.KeyframeRequester.
 func (r *reader) RequestKeyframe() { r.wantsKeyframe.Store(true) }
