@@ -8,7 +8,8 @@ import "time"
 
 // Many cameras send wrong or noisy sender reports, so they count only within these limits.
 const (
-	maxStartSkew  = 15 * time.Second // a server may begin with a cached keyframe
+	maxStartSkew  = 15 * time.Second       // a server may begin with a cached keyframe
+	maxCacheError = 300 * time.Millisecond // between its age by the reports and by the arrivals
 	maxSkew       = 900 * time.Millisecond
 	maxBias       = 300 * time.Millisecond // in all, for a clock that is known to be wrong
 	firstSkew     = 20 * time.Millisecond  // the least that the first reports correct
@@ -212,7 +213,7 @@ func steer(c *Clock) {
 func (s *Synchronizer) FollowReports() {
 	c, leader := s.roles()
 	skew, ok := c.skew(leader)
-	if !ok || skew.Abs() > maxSkew {
+	if !ok || skew.Abs() > maxSkew && !s.beganWithCache(skew) {
 		return
 	}
 	switch d := &c.drift; {
@@ -226,4 +227,12 @@ func (s *Synchronizer) FollowReports() {
 		c.goal += skew
 	}
 	s.aligned, s.compared = true, true
+}
+
+// beganWithCache reports whether the first second's arrivals confirm that the video is as far ahead
+// as the first sender reports say. Its first packet was then a cached keyframe.
+func (s *Synchronizer) beganWithCache(skew time.Duration) bool {
+	video, audio := &s.Video.drift, &s.Audio.drift
+	return !s.aligned && !s.isSteering() && video.hasLag && audio.hasLag && -maxStartSkew < skew && skew < 0 &&
+		(s.Video.goal+skew-(video.firstLag-audio.firstLag)).Abs() <= maxCacheError
 }

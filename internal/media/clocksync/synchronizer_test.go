@@ -169,3 +169,30 @@ func TestLookaheadIsNoSlowClock(t *testing.T) {
 		}
 	}
 }
+
+// A server may begin with the video since its last keyframe, and send its first reports after that.
+func TestReportsAlignCachedVideo(t *testing.T) {
+	const interval, end = 40 * time.Millisecond, time.Minute
+	for name, c := range map[string]struct{ cached, reported time.Duration }{
+		"short cache":   {2 * time.Second, 2 * time.Second},
+		"long cache":    {8 * time.Second, 8 * time.Second},
+		"wrong reports": {0, 8 * time.Second},
+	} {
+		s, start := New(separate), time.Now()
+		for now, video := time.Duration(0), time.Duration(0); now <= end; now += interval {
+			for ; video <= c.cached+now; video += interval {
+				s.Advance(s.Video, video, video, start.Add(now))
+			}
+			s.Advance(s.Audio, now, now, start.Add(now))
+			if now%time.Second == 0 {
+				ntp := uint64(1+now/time.Second) << 32
+				s.Video.Report(ntp, c.reported+now)
+				s.Audio.Report(ntp, now)
+				s.FollowReports()
+			}
+		}
+		if late := s.Video.At(c.cached+end) - s.Audio.At(end); late.Abs() > maxSyncError {
+			t.Errorf("%s: the video is %v late", name, late)
+		}
+	}
+}
