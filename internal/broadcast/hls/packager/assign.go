@@ -158,7 +158,7 @@ func (p *pipeline) addSlot(r *rendition) error {
 	if s := r.last(); s != nil { // enough of the previous node's format to list gaps
 		queue.format = &cmaf.Format{Codecs: r.Codecs, Init: s.Init, Track: frames.Track{Width: r.Width, Height: r.Height}}
 	}
-	p.slots = append(p.slots, &slot{videoOutput: &videoOutput{videoQueue: queue, rendition: r}})
+	p.slots = append(p.slots, &slot{videoOutput: &videoOutput{videoQueue: queue, rendition: r}, resumes: r.last() != nil})
 	return nil
 }
 

@@ -390,6 +390,28 @@ func TestHandover(t *testing.T) {
 	})
 }
 
+func TestHandoverLateInALongGOP(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		v := &stream{tag: "v", gop: 250}
+		s.onAir(v)
+		s.start()
+		s.run(17*time.Second - time.Since(s.epoch))
+		s.cfg.Resume = s.packager.Handover()
+		s.observe()
+		before, moved := len(s.of("source").samples()), int(v.last.Load())
+		s.of("audio").end = 0 // audio frames overhang the discontinuity
+		s.start()
+		s.run(2 * time.Second)
+		h := s.of("source")
+		if fillers := len(h.samples()) - len(h.tagged("v")); fillers > 0 {
+			t.Fatalf("got %d pictures that are not the publisher's, want none", fillers)
+		}
+		samples := h.tagged("v")[before:]
+		s.checkComplete(samples, 200)
+		s.checkTimes(samples[moved-250:], 25, time.Millisecond)
+	})
+}
+
 func TestHoldBackGrowsAtLowFrameRates(t *testing.T) {
 	for fps, want := range map[int]string{30: "1.500", 15: "1.500", 10: "2.000", 5: "3.000"} {
 		t.Run(fmt.Sprint(fps), func(t *testing.T) {

@@ -33,6 +33,7 @@ type slot struct {
 	wanted  string        // the publisher of target
 	since   time.Duration // when target was set
 	left    *sfu.Track    // of the target before; may be nil
+	resumes bool          // it continues another node's rendition, and has had no frame yet
 }
 
 // matches reports whether the slot was made for a layer like l.
@@ -119,8 +120,9 @@ func (s *slot) offer(d delivery, position, now time.Duration) {
 			late = playout.LateSwitch
 		}
 		// A keyframe that comes long after the switch is not from the cache: the track is late.
-		if d.at >= position-late || now-s.since > playout.LateRecovery {
-			s.current, s.session = s.target, s.wanted
+		// After a handover there is no picture to repeat, so a keyframe of any age is better than black.
+		if s.resumes || d.at >= position-late || now-s.since > playout.LateRecovery {
+			s.current, s.session, s.resumes = s.target, s.wanted, false
 			s.splice(d.at)
 		}
 	}
