@@ -16,10 +16,8 @@ const (
 	maxReorder = 16 // frames; the limit of H264 and H265
 	// cutTolerance is how far the times of one picture may differ between renditions.
 	cutTolerance = 10 * time.Millisecond
-	// squeezeTicks is the duration of a frame that came after its part was published.
-	// Later frames depend on it, so it is shown briefly instead of being dropped.
-	squeezeTicks = cmaf.VideoRate / 1000
-	// minFrameStep keeps frames in order when a track's clock is corrected.
+	// minFrameStep keeps frames in order when a track's clock is corrected. It is also the duration of
+	// a frame that is replayed, or came after its part was published, because later frames depend on it.
 	minFrameStep = 100 * time.Microsecond
 )
 
@@ -228,7 +226,7 @@ func newVideoFragment(frames []frame, times []time.Duration, start, end time.Dur
 	dts[0], dts[n] = cmaf.VideoTicks(start), cmaf.VideoTicks(end)
 	step := (dts[n] - dts[0]) / int64(n)
 	if times[n-1] >= start { // otherwise the whole stream is late, and keeps its pace
-		step = min(step, squeezeTicks)
+		step = min(step, cmaf.VideoTicks(minFrameStep))
 	}
 	for i := 1; i < n; i++ {
 		dts[i] = min(max(cmaf.VideoTicks(times[i]), dts[i-1]+step), dts[n]-int64(n-i)*step)

@@ -10,6 +10,25 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
+// A replay shows older pictures until it reaches the last one.
+func TestReplayIsBrief(t *testing.T) {
+	const gop = 19
+	q := newVideoQueue(frames.VP9)
+	format := &cmaf.Format{Track: frames.Track{Codec: frames.VP9}}
+	for n := range gop {
+		q.shown(frame{key: n == 0, data: []byte{byte(n)}, format: format})
+	}
+	var older uint32
+	for i, s := range q.fill(fillRepeat, timelineStart, timelineStart+defaultPart, false).samples {
+		if i%gop < gop-1 {
+			older += s.Duration
+		}
+	}
+	if got, want := time.Duration(older)*time.Second/cmaf.VideoRate, defaultPart/50; got == 0 || got > want {
+		t.Errorf("got older pictures for %v of %v, want at most %v", got, defaultPart, want)
+	}
+}
+
 // The clock of a track goes back when its encoder sends a burst, as ffmpeg does at its start.
 func TestBFramesKeepTheirOrderWhenTheClockIsCorrected(t *testing.T) {
 	const interval = time.Second / 30
