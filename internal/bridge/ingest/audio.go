@@ -2,12 +2,15 @@ package ingest
 
 import (
 	"context"
+	"errors"
 
 	"github.com/sluicemedia/sluice/internal/base/aac"
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
+
+var errAudioSize = errors.New("the frame exceeds 16 KiB")
 
 // audioInput is what follows from the format of a stream's audio.
 type audioInput struct {
@@ -63,6 +66,9 @@ func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 	if err := m.prepareAudio(); err != nil {
 		return err
 	}
+	if len(f.Data) > maxAudioFrame {
+		m.logDroppedAudio(f, errAudioSize)
+	}
 	if m.input.codec == "" && m.original == nil || len(f.Data) > maxAudioFrame {
 		m.badAudio.Store(true)
 		m.reportAudioLoss(nil)
@@ -79,7 +85,13 @@ func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 	} else if m.input.codec != "" {
 		m.convert(ctx, f)
 	}
-	refused := unchanged != nil && unchanged.writeAudio(f.PTS, f.Data) != nil
+	refused := false
+	if unchanged != nil {
+		if err := unchanged.writeAudio(f.PTS, f.Data); err != nil {
+			refused = true
+			m.logDroppedAudio(f, err)
+		}
+	}
 	m.badAudio.Store(refused || m.input.codec == "")
 	switch failing := m.conversion.isFailing(); {
 	case refused && unchanged == m.original && m.input.codec != "" && !failing:
@@ -90,4 +102,13 @@ func (m *media) writeAudio(ctx context.Context, f bridge.Frame) error {
 		m.reportAudioLoss(unchanged)
 	}
 	return nil
+}
+
+// logDroppedAudio logs the first frame of a session that is dropped for another reason than its format.
+func (m *media) logDroppedAudio(f bridge.Frame, err error) {
+	if !m.loggedDrop {
+		m.loggedDrop = true
+		m.cfg.Log.Warn("a frame of audio is dropped; later ones are not logged",
+			"room", m.labels.Room, "publication", m.labels.Publication, "codec", f.Format.Codec, "bytes", len(f.Data), "err", err)
+	}
 }

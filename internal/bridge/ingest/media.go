@@ -41,6 +41,7 @@ type media struct {
 	early         earlyAudio
 	input         audioInput
 	loggedAudio   bool      // that it is not supported
+	loggedDrop    bool      // see logDroppedAudio
 	lossReported  time.Time // see reportAudioLoss
 	badAudio      atomic.Bool
 	needsFFmpeg   atomic.Bool // the audio is lost only because ffmpeg is missing

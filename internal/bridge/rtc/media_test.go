@@ -245,7 +245,7 @@ func TestUnusableFrameIsSkipped(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
 		s := newServer(t)
 		w, large := s.publish(t, opus, nil), newFrame(opus, 0, true)
-		large.Data = make([]byte, 1276) // 20 ms at 510 kbit/s
+		large.Data = make([]byte, 1277) // more than a frame of Opus can have
 		if err := w.Write(large); err != nil {
 			t.Errorf("got %v, want the stream to continue", err)
 		}

@@ -122,7 +122,13 @@ func (s *Source) WriteFrame(timestamp uint32, data []byte) error {
 	}
 	limit := min(MaxFrameSize, max(s.account.Allowance(), minUnread))
 	s.timestamp, s.arrived, s.full = timestamp, time.Now(), int64(s.unread.Len()) > limit
-	if err := s.payloader.split(data); err != nil {
+	var err error
+	if len(data) > maxPayload && s.payloader.is(webrtc.MimeTypeOpus) {
+		err = s.writeOpusFrames(data)
+	} else {
+		err = s.payloader.split(data)
+	}
+	if err != nil {
 		return fmt.Errorf("packetize: %w", err)
 	}
 	s.flush(!s.payloader.isAudio())

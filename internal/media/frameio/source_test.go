@@ -49,7 +49,8 @@ func TestSourceRefuses(t *testing.T) {
 	for name, err := range map[string]error{
 		"empty frame":     NewSource(vp8Codec, nil, nil).WriteFrame(0, nil),
 		"oversized frame": NewSource(vp8Codec, nil, nil).WriteFrame(0, make([]byte, MaxFrameSize+1)),
-		"oversized audio": NewSource(opusCodec, nil, nil).WriteFrame(0, make([]byte, maxPayload+1)),
+		"oversized audio": NewSource(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypePCMU}, nil, nil).WriteFrame(0, make([]byte, maxPayload+1)),
+		"oversized Opus":  NewSource(opusCodec, nil, nil).WriteFrame(0, make([]byte, 1+maxOpusFrame+1)),
 		"truncated NAL":   NewSource(h264Codec, nil, nil).WriteFrame(0, []byte{0, 0, 0, 9, 0x41}),
 		"other codec":     NewSource(webrtc.RTPCodecCapability{MimeType: "audio/GSM"}, nil, nil).WriteFrame(0, []byte{1}),
 	} {
