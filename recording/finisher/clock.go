@@ -66,6 +66,8 @@ func smooth(points []point) (c curve) {
 
 func byTime(a, b point) int { return cmp.Compare(a.at, b.at) }
 
+func byStart(a, b *segment) int { return cmp.Compare(a.Syncs[0].Wall, b.Syncs[0].Wall) }
+
 // median returns the median of the values, or 0 if all is empty.
 func median[T any](all []T, value func(T) time.Duration) time.Duration {
 	if len(all) == 0 {
@@ -109,7 +111,8 @@ func (s *segment) move(by curve) {
 
 // place sets the presentation time of every sample.
 func place(audio, video []*segment) {
-	slices.SortStableFunc(audio, func(a, b *segment) int { return cmp.Compare(a.Syncs[0].Wall, b.Syncs[0].Wall) })
+	slices.SortStableFunc(audio, byStart)
+	slices.SortStableFunc(video, byStart)
 	var lags curve                   // how far the part's clock is behind the node's
 	lagsOf := map[spool.Head]curve{} // the same, as measured by each publisher's own audio
 	var lag time.Duration            // at the end of the previous audio segment
@@ -117,6 +120,7 @@ func place(audio, video []*segment) {
 		measured := s.measure(curve{{}})
 		offset := measured[0].offset - lag
 		if i > 0 { // round the gap to whole frames, so that silence fills it exactly
+			offset += audio[i-1].handoverError(s, s.samples[0].Time+offset)
 			gap := s.first() + offset - audio[i-1].end()
 			offset += gap.Round(s.silence()) - gap
 			if same, ok := audio[i-1].findSame(s, s.samples[0].Time+offset); ok {
@@ -131,16 +135,39 @@ func place(audio, video []*segment) {
 		}
 	}
 	slices.SortFunc(lags, byTime)
-	for _, s := range video {
+	for i, s := range video {
 		switch own := lagsOf[s.head]; {
 		case own != nil:
 			s.move(s.measure(own))
 		case lags != nil:
 			s.move(s.measure(lags))
 		default:
-			s.move(s.measure(curve{{}}))
+			if i > 0 {
+				at := s.samples[0].Time
+				lag -= video[i-1].handoverError(s, at+s.measure(curve{{0, lag}}).offsetAt(at))
+			}
+			s.move(s.measure(curve{{0, lag}}))
 		}
 	}
+}
+
+// handoverError returns how far next, which would begin at the given time, must move to continue the
+// timestamps of s. It returns 0 unless the two come from one connection of an encoder whose room has moved.
+//
+// Such an encoder gets a session on the new owner. Its timestamps continue, but each session ties them
+// to real time on its own. One of the segments may be relayed, which hides that it is continuous.
+func (s *segment) handoverError(next *segment, at time.Duration) time.Duration {
+	const maxError = time.Second
+	if !s.Continuous && !next.Continuous || s.head == next.head || s.Track.Rate != next.Track.Rate {
+		return 0
+	}
+	first, last := s.samples[0].Time, s.samples[len(s.samples)-1].Time
+	start := last + s.ticks(int64(int32(next.wires[0]-s.wires[len(s.wires)-1])))
+	hasReconnected := s.head.Session != next.head.Session && start-first <= last-start // the timestamps begin again
+	if hasReconnected || (start-at).Abs() > maxError {
+		return 0
+	}
+	return start - at
 }
 
 // alignLegs converts the times of later nodes to the first node's clock. When a room

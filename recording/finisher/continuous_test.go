@@ -35,3 +35,31 @@ func TestContinuousTracksStepTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAHandoverContinuesTheTimestamps(t *testing.T) {
+	const ms = time.Millisecond
+	newSegment := func(session string, wire uint32, wall time.Duration) *segment { // of 400 ms
+		s := &segment{head: spool.Head{Session: session}, spacing: 20 * ms, to: 20}
+		s.Kind, s.Continuous, s.Track = spool.Video, true, &frames.Track{Rate: 1000}
+		s.Syncs = []spool.Sync{{Wall: time.Hour + wall}}
+		for i := range s.to {
+			s.samples, s.wires = append(s.samples, frames.Sample{Time: time.Duration(i) * s.spacing}), append(s.wires, wire+uint32(20*i))
+		}
+		return s
+	}
+	for name, c := range map[string]struct {
+		wire       uint32
+		wall, want time.Duration
+	}{
+		"handover":         {400, 170 * ms, 400 * ms},
+		"with an overlap":  {300, 500 * ms, 300 * ms},
+		"reconnection":     {0, 500 * ms, 500 * ms},
+		"other timestamps": {9000, 500 * ms, 500 * ms},
+	} {
+		before, next := newSegment("a", 0, 0), newSegment("b", c.wire, c.wall)
+		place(nil, []*segment{before, next})
+		if got := next.first() - before.first(); got != c.want {
+			t.Errorf("%s: got the second session after %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -1,7 +1,6 @@
 package finisher
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -10,7 +9,7 @@ import (
 // layer, publisher or node, because each starts with a cached keyframe. The later
 // segment then takes over at a keyframe. A segment that adds nothing is dropped.
 func splice(segments []*segment) (track []*segment) {
-	slices.SortStableFunc(segments, func(a, b *segment) int { return cmp.Compare(a.Syncs[0].Wall, b.Syncs[0].Wall) })
+	slices.SortStableFunc(segments, byStart)
 	for _, next := range segments {
 		if len(track) > 0 {
 			track[len(track)-1].clampFutureFrames(next.lag)

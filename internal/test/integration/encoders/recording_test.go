@@ -1,9 +1,11 @@
 package encoders_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
@@ -44,4 +46,53 @@ func TestBurstIsRecorded(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The encoder gets a new session on the new owner, which ties the timestamps to real time afresh.
+func TestMoveKeepsEveryFrame(t *testing.T) {
+	t.Parallel()
+	const count = 12 * gop
+	for name, formats := range map[string][]*bridge.Format{"both": {h264, opus}, "video": {h264, nil}, "audio": {nil, opus}} {
+		t.Run(name, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				c := startCluster(t, fixture.WithRecording)
+				c.Set(`{"record":"auto"}`)
+				w, err := connect(t, c.nodes[1], c.StreamKey().Secret, formats[1], formats[0])
+				if err != nil {
+					t.Fatal(err)
+				}
+				var encoder sync.WaitGroup
+				encoder.Go(func() {
+					for i := range count {
+						for _, format := range formats {
+							if format != nil && w.Write(frame(format, i)) != nil {
+								return
+							}
+						}
+						pause := frameTime
+						if i > 3*gop && i < 5*gop { // it catches up, as ffmpeg does after a slow start
+							pause -= time.Millisecond
+						}
+						time.Sleep(pause)
+					}
+				})
+				for _, to := range []string{"n3", "n1"} {
+					time.Sleep(9 * time.Second)
+					c.Call("", "POST", "/v1/rooms/demo/move", admin, `{"to":"`+to+`"}`)
+				}
+				encoder.Wait()
+				time.Sleep(time.Second)
+				c.Set(`{"record":"off"}`)
+				got := fixture.RecordingClient{T: t, Node: c.Node, Token: "record-key-1"}.Await("the recording is finished", fixture.AllEnded)[0]
+				if !got.Complete || len(got.Parts) != 1 {
+					t.Fatalf("got %+v, want one complete part", got)
+				}
+				for _, track := range got.Parts[0].Tracks {
+					if track.Frames != count || track.Silence > 0 {
+						t.Errorf("got %+v, want %d frames and no silence", track, count)
+					}
+				}
+			})
+		})
+	}
 }
