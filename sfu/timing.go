@@ -47,6 +47,8 @@ type claimTiming struct {
 	sampled time.Duration // when offset was measured
 	known   bool
 	late    reportSample // the last report, if it was late by more than maxNTPStep
+
+	corrected time.Duration // when the corrections of the tracks were computed
 }
 
 // reportSample is a sender report of a track.
@@ -90,7 +92,6 @@ type trackTiming struct {
 	valid      bool
 	target     clockMapping  // the mapping that clock converges to
 	correction time.Duration // the current offset of clock from target
-	corrected  time.Duration // when correction was computed
 }
 
 func newTiming(now time.Time) *claimTiming { return &claimTiming{epoch: now} }
@@ -255,10 +256,10 @@ func (g *claimTiming) retarget(at time.Duration) {
 // setTarget changes the target mapping and slews to it, so that clock does not jump.
 func (t *trackTiming) setTarget(l clockMapping, at time.Duration) {
 	if !t.valid {
-		t.valid, t.target, t.correction, t.corrected = true, l, 0, at
+		t.valid, t.target, t.correction = true, l, 0
 		return
 	}
-	t.decayCorrection(at)
+	t.claim.decayCorrections(at)
 	current := t.target.timestampAt(at+t.correction, t.rate)
 	t.target = l
 	t.correction = t.ticks(int32(current - l.timestampAt(at, t.rate)))
@@ -267,18 +268,43 @@ func (t *trackTiming) setTarget(l clockMapping, at time.Duration) {
 	}
 }
 
-// decayCorrection reduces the correction by slewRate for the elapsed time.
-func (t *trackTiming) decayCorrection(at time.Duration) {
-	elapsed := max(0, at-t.corrected)
-	t.corrected += elapsed
-	step := time.Duration(float64(elapsed) * slewRate)
-	if abs(t.correction) <= step {
-		t.correction = 0
-	} else if t.correction > 0 {
-		t.correction -= step
-	} else {
-		t.correction += step
+// decayCorrections reduces the corrections by slewRate for the elapsed time. Their differences are
+// errors of lip sync, so if all have one sign, the smallest waits for the next.
+func (g *claimTiming) decayCorrections(at time.Duration) {
+	if at <= g.corrected {
+		return
 	}
+	step := time.Duration(float64(at-g.corrected) * slewRate)
+	g.corrected = at
+	smallest, lead := g.smallestCorrection()
+	for _, t := range g.tracks {
+		own := step
+		if t == smallest {
+			own = max(0, step-lead)
+		}
+		t.correction -= min(max(t.correction, -own), own)
+	}
+}
+
+// smallestCorrection returns the track whose correction is nearest to 0, and by how much it is nearer
+// than the next. It returns nil unless there are several corrections and all have one sign.
+func (g *claimTiming) smallestCorrection() (smallest *trackTiming, lead time.Duration) {
+	var next *trackTiming
+	for _, t := range g.tracks {
+		switch {
+		case !t.valid, t.derived:
+		case t.correction == 0, smallest != nil && (t.correction > 0) != (smallest.correction > 0):
+			return nil, 0
+		case smallest == nil || abs(t.correction) < abs(smallest.correction):
+			smallest, next = t, smallest
+		case next == nil || abs(t.correction) < abs(next.correction):
+			next = t
+		}
+	}
+	if next == nil {
+		return nil, 0
+	}
+	return smallest, abs(next.correction - smallest.correction)
 }
 
 // clock returns the RTP timestamp at now as reported to viewers, or false before the
@@ -291,7 +317,7 @@ func (t *trackTiming) clock(now time.Time) (uint32, bool) {
 		return 0, false
 	}
 	at := now.Sub(t.claim.epoch)
-	t.decayCorrection(at)
+	t.claim.decayCorrections(at)
 	return t.target.timestampAt(at+t.correction, t.rate), true
 }
 

@@ -176,6 +176,26 @@ func TestClockSlewsToReports(t *testing.T) {
 	near(t, "in the end by reports", wasA, wasV, time.Millisecond)
 }
 
+// When both clocks must move the same way, lip sync does not wait for the end of that.
+func TestClockSlewsIntoSyncFirst(t *testing.T) {
+	for _, delays := range [][2]time.Duration{{900, 700}, {700, 900}} {
+		s := newAVSender()
+		s.audioDelay, s.videoDelay = delays[0]*time.Millisecond, delays[1]*time.Millisecond
+		for at := time.Duration(0); at <= 50*time.Second; at += 20 * time.Millisecond {
+			s.media(at)
+			if at%time.Second == 0 {
+				s.report(s.a, at, 0)
+				s.report(s.v, at, 0)
+			}
+			if a, v := s.captured(t, at); at >= 11*time.Second && abs(a-v) > 2*time.Millisecond {
+				t.Fatalf("after %v: got the audio at %v and the video at %v, want them in sync", at, a, v)
+			}
+		}
+		a, _ := s.captured(t, 50*time.Second)
+		near(t, "in the end by reports", a, 50*time.Second, time.Millisecond)
+	}
+}
+
 func TestClockSurvivesBadReports(t *testing.T) {
 	s := newAVSender()
 	second := func(n int) time.Duration { return time.Duration(n) * time.Second }
