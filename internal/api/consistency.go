@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -100,11 +99,12 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 }
 
 // checkRegistry refuses the control API, and offers with a token, while the registry may lack
-// revocations. Running sessions continue. The operator's static key is exempt, so that it can
-// repair the cluster: the node's own key file vouches for it.
+// revocations. Running sessions continue. A static key keeps the control API, so that an operator
+// can repair the cluster and fetch recordings: the node's own key file vouches for it.
 func (s *Server) checkRegistry(r *Request, route *Route) error {
-	guarded := strings.HasPrefix(route.Path, "/v1/") || route.Opens != "" && r.Credentials.Token != ""
-	if !guarded || s.cfg.Node == nil || !s.cfg.Access.Enabled() || r.Caller.Static && r.Caller.AllowsEverywhere(auth.Admin) {
+	isStaticKey := r.Caller.Static && !r.Caller.Joined
+	guarded := strings.HasPrefix(route.Path, "/v1/") && !isStaticKey || route.Opens != "" && r.Credentials.Token != ""
+	if !guarded || s.cfg.Node == nil || !s.cfg.Access.Enabled() {
 		return nil
 	}
 	return s.cfg.Node.CheckRegistry()
