@@ -12,7 +12,6 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/sluicemedia/sluice/internal/base/boltfile"
-	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // durability specifies whether a file must survive a machine crash.
@@ -86,9 +85,5 @@ func updateBolt(db *bbolt.DB, fault func() error, fn func(*bbolt.Tx) error) erro
 			return err
 		}
 	}
-	if err := db.Update(fn); err != nil {
-		return err
-	}
-	diskspace.Preallocate(db.Path(), preallocated)
-	return nil
+	return db.Update(fn)
 }

@@ -44,9 +44,6 @@ func (n *Node) PutEntry(ctx context.Context, req Request, e Entry) (Entry, error
 	if ItemKind(e.Table).Limit() > 0 {
 		return Entry{}, fmt.Errorf("%w: table %s is written by PutItem", ErrInvalid, e.Table)
 	}
-	if err := n.checkSpaceForEntry(e); err != nil {
-		return Entry{}, err
-	}
 	k := putEntry
 	switch e.Table {
 	case shareTable:

@@ -34,7 +34,14 @@ type commitResult struct {
 var errNotLeader = errors.New("cluster: not the leader")
 
 // forward commits a command and waits until this node has applied it.
-func (n *Node) forward(ctx context.Context, data []byte) (result, error) {
+func (n *Node) forward(ctx context.Context, data []byte) (res result, err error) {
+	if !n.view.isLeader() && !n.heartbeatTracker.leaderChecksSpace() { // this node's disk stands in for the voters'
+		finish, err := n.admitWrite(chargeOf(ctx), data)
+		if err != nil {
+			return result{}, err
+		}
+		defer func() { finish(res) }()
+	}
 	d, err := n.commit(ctx, data)
 	if err != nil {
 		return result{}, err
@@ -55,9 +62,9 @@ func (n *Node) commit(ctx context.Context, data []byte) (commitResult, error) {
 		case n.view.isLeader():
 			d, err = n.apply(ctx, data)
 		case voter != "" && voter != n.voter:
-			err = n.client.callLeader(ctx, voter, changed, "write", data, &d)
+			err = n.client.callLeader(ctx, voter, changed, "write?"+chargeOf(ctx).query(), data, &d)
 		}
-		if err == nil || errors.Is(err, errTaken) {
+		if err == nil || errors.Is(err, errTaken) || errors.Is(err, errNoSpace) {
 			return d, err
 		}
 		if !errors.Is(err, errNotLeader) {
@@ -149,6 +156,8 @@ func (c *peerClient) call(ctx context.Context, node, endpoint string, body []byt
 		return errNotLeader
 	case http.StatusConflict:
 		return errTaken
+	case http.StatusInsufficientStorage:
+		return errNoSpace
 	default:
 		return fmt.Errorf("node %s: %s: %s", node, res.Status, bytes.TrimSpace(text))
 	}

@@ -58,6 +58,8 @@ func (n *Node) reply(w http.ResponseWriter, out any, err error) {
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 	case errors.Is(err, errTaken): // an older node retries an HTTP error, but not a refused command
 		http.Error(w, err.Error(), http.StatusConflict)
+	case errors.Is(err, errNoSpace):
+		http.Error(w, err.Error(), http.StatusInsufficientStorage)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
@@ -75,7 +77,7 @@ func (n *Node) serveWrite(r *http.Request, body []byte) (any, error) {
 	if n.isJoinTaken(body) {
 		return nil, errTaken
 	}
-	d, err := n.apply(r.Context(), body)
+	d, err := n.apply(withCharge(r.Context(), parseCharge(r.URL.Query())), body)
 	return d, err
 }
 

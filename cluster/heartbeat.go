@@ -28,6 +28,8 @@ type heartbeat struct {
 	Logged      uint64 // last index in the sender's log
 	Applied     uint64 // last index that the sender has applied
 	Version     uint64 `json:",omitempty"` // of the sender's loadTable; older nodes send none
+
+	Space *spaceReport `json:",omitempty"` // nil if the sender has ample space, or is older
 }
 
 // heartbeatResponse is the leader's response to a heartbeat.
@@ -38,6 +40,8 @@ type heartbeatResponse struct {
 	Regions map[uint64]string `json:",omitempty"` // by incarnation; see regionsOf
 	Version uint64            `json:",omitempty"` // see loadTable
 	Partial bool              `json:",omitempty"` // it has only the loads that changed since the heartbeat's version
+
+	ChecksSpace bool `json:",omitempty"` // the leader applies the spaceCharge of a forwarded write; older ones do not
 }
 
 // heartbeatRecord holds a node's last heartbeat and its arrival time.
@@ -199,6 +203,12 @@ func (t *heartbeatTracker) version() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.current.Version
+}
+
+func (t *heartbeatTracker) leaderChecksSpace() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.current.ChecksSpace
 }
 
 func (t *heartbeatTracker) voters() []string {

@@ -52,9 +52,6 @@ func (n *Node) PutItem(ctx context.Context, req Request, item Item) (Item, error
 	if err := item.validate(); err != nil {
 		return Item{}, err
 	}
-	if err := n.checkSpaceForItem(item); err != nil {
-		return Item{}, err
-	}
 	k := putItem
 	if item.Version == creatorVersion {
 		k = putItemV4

@@ -26,6 +26,7 @@ type liveness struct {
 	log      *slog.Logger
 	region   string
 	load     func() Load // may be nil
+	space    func() *spaceReport
 	view     *clusterView
 	machine  *machine
 	client   *peerClient
@@ -155,7 +156,7 @@ func (l *liveness) probeFormerLeader(ctx context.Context, node string) {
 
 func (l *liveness) newHeartbeat() heartbeat {
 	hb := heartbeat{Node: l.view.name, Region: l.region, Incarnation: l.registry.Self().Incarnation, Logged: l.view.raft.LastIndex(), Applied: l.machine.applied.Load()}
-	hb.Version = l.tracker.version()
+	hb.Version, hb.Space = l.tracker.version(), l.space()
 	if l.load != nil {
 		hb.Load = new(l.load())
 	}
@@ -218,5 +219,7 @@ func (l *liveness) serveHeartbeat(r *http.Request, body []byte) (any, error) {
 	if !ok && l.machine.applied.Load() >= hb.Incarnation || m.Incarnation > hb.Incarnation || m.Incarnation == hb.Incarnation && m.State == Dead {
 		return heartbeatResponse{Dead: true}, nil
 	}
-	return l.tracker.respond(hb), nil
+	res := l.tracker.respond(hb)
+	res.ChecksSpace = true
+	return res, nil
 }

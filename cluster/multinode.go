@@ -52,7 +52,7 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 	n.client = peerClient{view: &n.view, transport: n.NewTransport(), netFault: n.netFault}
 	n.liveness = &liveness{
 		log: n.log, region: n.region, load: n.load, view: &n.view, machine: n.machine,
-		client: &n.client, registry: n, tracker: &n.heartbeatTracker,
+		client: &n.client, registry: n, tracker: &n.heartbeatTracker, space: n.space.own.Load,
 	}
 	n.feed = &feedServer{
 		store: n.store, machine: n.machine, disk: n.disk, lead: n.view.lead, raftHasLeader: n.view.raftHasLeader,

@@ -70,7 +70,7 @@ type Node struct {
 	proposals chan proposal // see collect
 	barrier   atomic.Uint64 // last term in which this node committed a barrier as the leader
 	disk      *diskWatchdog
-	shares    spaceShares
+	space     spaceShares
 	view      clusterView
 
 	// These fields are used only with a cluster port.
@@ -163,6 +163,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.start(ctx, cfg); err != nil {
 		return nil, err
 	}
+	n.refillReserve()
+	n.running.Go(func() { n.keepReserve(n.ctx) })
 	n.machine.notifying.Store(true)
 	if n.port == nil {
 		close(n.ready)

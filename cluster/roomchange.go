@@ -9,16 +9,12 @@ import "context"
 func (n *Node) ChangeRoom(ctx context.Context, req Request, before Room, after *Room, entries []Entry) (Room, error) {
 	body := roomChangeBody{roomBody{Room{Name: before.Name}, before.Revision}, entries}
 	k := deleteRoomV5
-	var err error
 	switch {
 	case after == nil:
 	case before.Revision == 0:
-		k, body.Room, err = createRoomV5, *after, n.checkSpaceForRoom(*after)
+		k, body.Room = createRoomV5, *after
 	default:
-		k, body.Room, err = updateRoomV5, *after, n.checkSpaceForUpdate(*after)
-	}
-	if err != nil {
-		return Room{}, err
+		k, body.Room = updateRoomV5, *after
 	}
 	return n.writeRoom(ctx, k, req, body)
 }

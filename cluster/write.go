@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
@@ -18,9 +19,6 @@ const writeTimeout = 3 * time.Second
 // CreateRoom creates a room. If the name is taken, it returns ErrExists and the
 // existing room.
 func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, error) {
-	if err := n.checkSpaceForRoom(room); err != nil {
-		return Room{}, err
-	}
 	k := createRoom
 	switch {
 	case room.hasV4Fields():
@@ -36,9 +34,6 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 // UpdateRoom replaces the settings of a room. If ifRevision is not zero and is not the
 // room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
-	if err := n.checkSpaceForUpdate(room); err != nil {
-		return Room{}, err
-	}
 	k := updateRoom
 	switch {
 	case room.hasV4Fields():
@@ -99,9 +94,7 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	if err != nil {
 		return result{}, err
 	}
-	if err := n.checkShare(ctx, len(data)); err != nil {
-		return result{}, err
-	}
+	ctx = withCharge(ctx, n.chargeFor(diskspace.WriterOf(ctx), k, body))
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
@@ -163,6 +156,7 @@ func (n *Node) propose(ctx context.Context, data []byte) (result, error) {
 type proposal struct {
 	future raft.ApplyFuture
 	reply  chan<- proposalResult
+	finish func(result) // see admitWrite
 }
 
 type proposalResult struct {
@@ -181,6 +175,7 @@ func (n *Node) collect() {
 			a.result, _ = t.future.Response().(result)
 			a.index = t.future.Index()
 		}
+		t.finish(a.result)
 		t.reply <- a
 		n.pending.Done()
 	}
@@ -191,13 +186,18 @@ func (n *Node) proposeOnce(ctx context.Context, data []byte) (result, uint64, er
 	if !n.addPending() {
 		return result{}, 0, fmt.Errorf("%w: closed", ErrNoLeader)
 	}
+	finish, err := n.admitWrite(chargeOf(ctx), data)
+	if err != nil {
+		n.pending.Done()
+		return result{}, 0, err
+	}
 	logFault, stateFault := n.store.faults.wait(), n.machine.faults.wait()
 	timeout := writeTimeout
 	if end, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, max(time.Until(end), time.Millisecond))
 	}
 	replies := make(chan proposalResult, 1)
-	t := proposal{n.raft.Apply(data, timeout), replies}
+	t := proposal{n.raft.Apply(data, timeout), replies, finish}
 	select {
 	case n.proposals <- t:
 	default: // the queue is full because raft waits for the disk; do not block the caller

@@ -14,7 +14,6 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
-	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/node/access"
@@ -92,10 +91,11 @@ func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err
 	return route.Handler(w, r)
 }
 
-// nameWriter charges a request's changes of the registry to its caller. The operator's are not limited.
+// nameWriter charges a request's changes of the registry to its caller. Those of other requests count as
+// the node's own, which must leave the last disk space to moderators.
 func nameWriter(r *Request, route *Route) {
-	if r.Method != http.MethodGet && strings.HasPrefix(route.Path, "/v1/") && !r.Caller.AllowsEverywhere(auth.Admin) {
-		r.Request = r.WithContext(diskspace.WithWriter(r.Context(), r.Caller.HolderName(r.Param("room"))))
+	if r.Method != http.MethodGet && strings.HasPrefix(route.Path, "/v1/") {
+		r.Request = r.WithContext(diskspace.WithWriter(r.Context(), r.Caller.Writer(r.Room())))
 	}
 }
 

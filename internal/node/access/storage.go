@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
@@ -102,6 +104,24 @@ func tenantOf(p Principal, room string, also ...auth.Grant) Scope {
 		patterns = append(patterns, p.Patterns(grant)...)
 	}
 	return Scope{Rooms: append(slices.DeleteFunc(patterns, func(p auth.Pattern) bool { return p == AllRooms }), auth.Pattern(room))}
+}
+
+// Writer returns who is charged for p's writes while the registry's disk is full. As with the quotas,
+// a new token or identity of a moderator gets no new share. room is empty if the route names none.
+func (p Principal) Writer(room string) diskspace.Writer {
+	if p.AllowsEverywhere(auth.Admin) {
+		return diskspace.Operator.Named("")
+	}
+	patterns := slices.Concat(p.Patterns(auth.Admin), p.Patterns(auth.Moderate))
+	patterns = slices.DeleteFunc(patterns, func(pattern auth.Pattern) bool { return room != "" && !pattern.Matches(room) })
+	if len(patterns) == 0 {
+		return diskspace.Client.Named(p.HolderName(room))
+	}
+	prefixes := slices.DeleteFunc(slices.Clone(patterns), func(pattern auth.Pattern) bool { return !strings.HasSuffix(string(pattern), "*") })
+	if len(prefixes) == 0 {
+		return diskspace.Moderator.Named(string(slices.Min(patterns)))
+	}
+	return diskspace.Tenant.Named(string(slices.Min(prefixes))) // "*" sorts before the characters of names, so a wider prefix is less
 }
 
 // NoteTenant calls OnTenant for each pattern by which p administers or moderates a room with others.
