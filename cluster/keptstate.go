@@ -23,38 +23,41 @@ func keepNewerState(dir string, store *logStore) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "fsm-*"))
 	kept := filepath.Join(dir, keptStateFile)
 	for _, path := range paths {
-		if appliedIndexOf(path) > max(last, appliedIndexOf(kept)) {
-			err = errors.Join(err, syncFile(path), os.Rename(path, kept))
+		keptIndex, _ := inspectState(kept)
+		if index, size := inspectState(path); index > max(last, keptIndex) {
+			err = errors.Join(err, trimAndSync(path, size), os.Rename(path, kept))
 		}
 	}
 	return err
 }
 
-// appliedIndexOf returns the index of a state file, or 0 if it is missing or damaged.
-func appliedIndexOf(path string) (applied uint64) {
+// inspectState returns the applied index of a state file and the bytes that it uses, or zeros if
+// it is missing or damaged.
+func inspectState(path string) (applied uint64, size int64) {
 	if checkPages(path) != nil {
-		return 0
+		return 0, 0
 	}
 	db, err := tryOpen(path, &bbolt.Options{ReadOnly: true})
 	if err != nil {
-		return 0
+		return 0, 0
 	}
 	defer func() { _ = db.Close() }() // read-only
 	if checkState(db) == nil {
 		_ = db.View(func(tx *bbolt.Tx) error { // fails only after Close
-			applied = getUint(tx, appliedKey)
+			applied, size = getUint(tx, appliedKey), tx.Size()
 			return nil
 		})
 	}
-	return applied
+	return applied, size
 }
 
-func syncFile(path string) error {
+// trimAndSync frees the reserve of a state file, which the next one needs, and makes the rest durable.
+func trimAndSync(path string, size int64) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0) //nolint:gosec // the path is in the registry's directory
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
 }
 
 // closeState closes the state file, and keeps it if it is ahead of the log.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -67,6 +68,9 @@ func TestKeptStateIsDeletedAfterCatchingUp(t *testing.T) {
 		member.stop(t)
 		if _, err := os.Stat(kept); err != nil {
 			t.Fatal(err)
+		}
+		if got := diskspace.Allocated(kept); got >= preallocated {
+			t.Errorf("the file takes %d bytes, want it to hold no reserve", got)
 		}
 		restartAll(t, nodes[1:], nodes)
 		if _, err := os.Stat(kept); !os.IsNotExist(err) {
