@@ -46,12 +46,12 @@ type allocation struct {
 const allocationSize = 12 << 10
 
 // charge opens the allocation's account, and reports whether the ledger admits it. One that belongs to
-// a session was admitted with that.
-func (a *allocation) charge(hasSession bool) bool {
+// a live session was admitted with that.
+func (a *allocation) charge() bool {
 	owner := memory.Owner{Holder: fairshare.Holder{Subnet: fairshare.Subnet(a.client.Addr())}}
 	a.memory = a.server.cfg.Memory.Open(owner, memory.Sessions)
 	a.memory.Set(allocationSize)
-	return hasSession || a.memory.Check() == nil
+	return a.account.live || a.memory.Check() == nil
 }
 
 // drop ends the allocation, and closes its TCP or TLS connection.

@@ -23,6 +23,9 @@ type Config struct {
 	// Ended, if not nil, reports whether a session is known to have ended. Its
 	// credentials then open no more allocations.
 	Ended func(session string) bool
+	// IsLocal, if not nil, reports whether a session belongs to this process. The others may
+	// have ended unnoticed, so their credentials have the limits of those without a session.
+	IsLocal func(session string) bool
 	// Refused, if not nil, is called when an Allocate request is refused, with the
 	// session that the username claims and the client's address.
 	Refused func(session string, from netip.Addr)
@@ -74,7 +77,7 @@ type Way interface {
 type Limits struct {
 	Allocations          int           // per node
 	AllocationsOfSession int           // per session; a browser creates one for each server and interface
-	AllocationsOfAddress int           // per address, for credentials that belong to no session
+	AllocationsOfAddress int           // per address, for credentials that belong to no local session
 	Connections          int           // TCP and TLS connections per node
 	ConnectionsOfAddress int           // TCP and TLS connections per address
 	Bytes                int64         // per second and allocation, in both directions together

@@ -106,7 +106,7 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		return false
 	}
 	l, _ := parseLogin(username)
-	acct := accountOf(l, r.from.Addr())
+	acct := s.accountOf(l, r.from.Addr())
 	// Ended is called only after authentication, because it is too expensive to run for
 	// forged requests.
 	if l.hasSession() && s.cfg.Ended != nil && s.cfg.Ended(l.subject) {
@@ -121,6 +121,9 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		pc.refuse(stun.CodeAllocQuotaReached, RefusedQuota)
 		return false
 	}
+	if victim := s.victimFor(acct); victim != nil {
+		victim.drop()
+	}
 	port, ok := s.takePort()
 	if !ok {
 		pc.refuse(stun.CodeInsufficientCapacity, RefusedQuota)
@@ -131,7 +134,7 @@ func (pc *packetConn) admit(username, _ string, _ net.Addr) bool {
 		name: username, key: r.key, closed: make(chan struct{}),
 		hosts: make(map[netip.Addr]bool), peers: make(map[netip.AddrPort]*peer),
 	}
-	if !r.admitted.charge(l.hasSession()) || !s.admit(r.admitted) {
+	if !r.admitted.charge() || !s.admit(r.admitted) {
 		r.admitted.memory.Close()
 		s.freePort(port)
 		r.admitted = nil

@@ -11,8 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/sluicemedia/sluice/internal/base/fairshare"
 )
 
 // Server is a TURN server for clients that cannot reach the media addresses directly.
@@ -149,87 +147,6 @@ func (s *Server) Close() error {
 		return fmt.Errorf("turnsrv: close: %w", err)
 	}
 	return nil
-}
-
-// account identifies the quotas that an allocation counts against.
-type account struct {
-	session string
-	address netip.Addr // zero for session credentials and for loopback
-	subnet  netip.Addr // zero for loopback
-}
-
-func accountOf(l login, from netip.Addr) account {
-	a := account{session: l.subject}
-	from = from.Unmap()
-	if from.IsLoopback() {
-		return a
-	}
-	a.subnet = fairshare.Subnet(from)
-	if !l.hasSession() {
-		a.address = from
-	}
-	return a
-}
-
-// admit registers an allocation. It returns false if that would exceed a limit or the
-// server is closing.
-func (s *Server) admit(a *allocation) bool {
-	limits, acct := s.cfg.Limits, a.account
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closing || len(s.allocations) >= limits.Allocations || !s.hasQuotaLocked(acct) {
-		return false
-	}
-	s.allocations[a] = struct{}{}
-	s.perSession[acct.session]++
-	s.perSubnet[acct.subnet]++
-	if acct.address.IsValid() {
-		s.perAddress[acct.address]++
-	}
-	s.count.allocated.Add(1)
-	return true
-}
-
-// hasQuotaLocked reports whether acct may have another allocation. s.mu must be held.
-func (s *Server) hasQuotaLocked(acct account) bool {
-	// One client can open many sessions, so the last tenth is kept for subnets that hold less than that.
-	total := min(s.cfg.Limits.Allocations, int(s.cfg.Ports.Last)-int(s.cfg.Ports.First)+1)
-	if kept := total / 10; acct.subnet.IsValid() && kept > 0 && len(s.allocations) >= total-kept && s.perSubnet[acct.subnet] >= kept {
-		return false
-	}
-	return s.perSession[acct.session] < s.cfg.Limits.AllocationsOfSession &&
-		(!acct.address.IsValid() || s.perAddress[acct.address] < s.cfg.Limits.AllocationsOfAddress)
-}
-
-// hasQuota reports whether acct may have another allocation.
-func (s *Server) hasQuota(acct account) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.hasQuotaLocked(acct)
-}
-
-// release unregisters an allocation and frees its port.
-func (s *Server) release(a *allocation) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, ok := s.allocations[a]; !ok {
-		return
-	}
-	delete(s.allocations, a)
-	delete(s.ports, a.relayed.Port())
-	decrement(s.perSession, a.account.session)
-	decrement(s.perSubnet, a.account.subnet)
-	if a.account.address.IsValid() {
-		decrement(s.perAddress, a.account.address)
-	}
-}
-
-// decrement decrements counts[key] and deletes the entry at zero.
-func decrement[K comparable](counts map[K]int, key K) {
-	counts[key]--
-	if counts[key] <= 0 {
-		delete(counts, key)
-	}
 }
 
 // takePort reserves a random free port of the range. It returns false if there is none.

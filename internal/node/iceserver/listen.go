@@ -49,11 +49,13 @@ type Config struct {
 func Listen(cfg Config) (_ *TURN, err error) {
 	t := &TURN{node: cfg.Node, keys: &keyring{registry: cfg.Node.Registry}, log: cfg.Log}
 	sessions := cfg.Sessions
+	isLocal := func(id string) bool { return node.OfSession(id) == cfg.Node.ID }
 	server := turnsrv.Config{
 		Keys: t.keys.all, Refused: sessions.RelayRefused, Media: MediaAddrs(sessions), Relayed: relayAddrs(sessions),
 		Limits: turnsrv.DefaultLimits(), Memory: cfg.Memory, Log: cfg.Log, Env: cfg.Env,
+		IsLocal: isLocal,
 		Ended: func(id string) bool {
-			return node.OfSession(id) == cfg.Node.ID &&
+			return isLocal(id) &&
 				!slices.ContainsFunc(sessions.List(), func(s *session.Session) bool { return session.PublicID(s.ID()) == id })
 		},
 		// Packets between TURN and this node's own media socket stay in memory.
