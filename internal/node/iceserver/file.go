@@ -32,8 +32,11 @@ var (
 		"credential": "credential", "password": "credential", "pass": "credential",
 		"secret": "secret",
 	}
+	// secretLabel matches a first word that introduces a shared secret, in any syntax.
+	secretLabel = regexp.MustCompile(`^(?i:secret)(?:[=:]|$)`)
 
-	errTURNLogin = errors.New("want username and credential, or secret=TEXT, after a TURN URI")
+	errSecretSyntax = errors.New("write a shared secret as secret=TEXT, alone and without spaces; a static login that looks like one needs username= and credential=")
+	errTURNLogin    = errors.New("want username and credential, or secret=TEXT, after a TURN URI")
 	// errOnlyComment is not fatal, because files with "turn:host # word" have always been accepted.
 	errOnlyComment = errors.New("the TURN server has a comment but no credentials, and is not advertised")
 )
@@ -144,6 +147,9 @@ func (s *Server) parseLogin(words []string) error {
 	if words[0] == "#" || !hasPair && isCommentOrEmpty(words) {
 		return errOnlyComment
 	}
+	if hasSecretLabel(words) { // as a static login, the secret would be sent to clients
+		return errSecretSyntax
+	}
 	if !hasPair {
 		return errTURNLogin
 	}
@@ -167,6 +173,16 @@ func (s *Server) parseLogin(words []string) error {
 		}
 	}
 	return nil
+}
+
+// hasSecretLabel reports whether the words of a login seem to contain a shared secret.
+func hasSecretLabel(words []string) bool {
+	if len(words) > 1 {
+		if label, value := cutLabel(words[1]); label == "secret" && value != "" {
+			return true
+		}
+	}
+	return secretLabel.MatchString(words[0])
 }
 
 // cutLabel splits "label=value". The label is "" if it is not one of loginLabels.

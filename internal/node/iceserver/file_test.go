@@ -11,6 +11,8 @@ func TestTURNLogins(t *testing.T) {
 		warns bool
 	}{
 		"ann #pw":                     {"ann|#pw|", false},
+		"ann secret":                  {"ann|secret|", false},
+		"user=secret pass=pw":         {"secret|pw|", false},
 		"ann #":                       {"ann|#|", false},
 		"ann pw== # note":             {"ann|pw==|", false},
 		"secret=s #note":              {"||s", false},
@@ -31,6 +33,15 @@ func TestTURNLogins(t *testing.T) {
 		}
 		if err != nil || got != want.login || (len(warnings) > 0) != want.warns {
 			t.Errorf("%s: got %q, %q, %v, want %+v", login, got, warnings, err, want)
+		}
+	}
+}
+
+func TestMistypedSecretIsNoLogin(t *testing.T) {
+	for _, login := range []string{"secret= hidden", "secret hidden", "Secret: hidden", "secret =hidden", "secret = hidden", "secret=hidden too", "ann secret=hidden"} {
+		list, _, err := parseFile(strings.NewReader("turn:relay.example " + login))
+		if err == nil || !strings.Contains(err.Error(), "without spaces") || strings.Contains(err.Error(), "hidden") {
+			t.Errorf("%s: got %v and %v, want an error that names the cause and not the secret", login, list, err)
 		}
 	}
 }
