@@ -58,7 +58,9 @@ func newClient(url, dir string) (*Client, error) {
 		return nil, fmt.Errorf("%s has no certificate", filepath.Join(dir, "ca.crt"))
 	}
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
-	return &Client{url: url, token: strings.TrimSpace(string(token)), http: &http.Client{Transport: transport}}, nil
+	// A redirect to another port of the same host would get the token, even without TLS.
+	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return &Client{url: url, token: strings.TrimSpace(string(token)), http: client}, nil
 }
 
 // ExternalIPs returns the addresses of the type ExternalIP of a Kubernetes node. It retries until ctx is

@@ -21,6 +21,7 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		body   string
 	}{
 		"ClusterRole":   {http.StatusForbidden, "{}"},
+		"302 Found":     {http.StatusFound, ""},
 		"404 Not Found": {http.StatusNotFound, "{}"},
 		"no ExternalIP": {http.StatusOK, `{"status":{"addresses":[{"type":"InternalIP","address":"10.0.0.1"},{"type":"ExternalIP","address":"x"}]}}`},
 		"response":      {http.StatusOK, "<html>"},
@@ -29,11 +30,14 @@ func TestErrorsNameTheirCause(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
+			plain := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the client followed a redirect") }))
+			defer plain.Close()
 			first := make(chan struct{}, 1)
 			first <- struct{}{}
 			server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				select {
 				case <-first:
+					w.Header().Set("Location", plain.URL)
 					w.WriteHeader(response.status)
 					_, _ = io.WriteString(w, response.body)
 				default: // the deadline passes during the second attempt
