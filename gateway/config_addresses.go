@@ -37,7 +37,7 @@ func (c *Config) checkAddresses() error {
 		case err != nil && (!hostName.MatchString(text) || !strings.ContainsFunc(text, isLetter)):
 			errs = append(errs, fmt.Errorf("advertise: %q is neither an IP address nor a host name; the port is that of --media", text))
 		case err != nil: // a host name
-		case a.IsUnspecified() || a.IsMulticast() || a.Zone() != "":
+		case isUnreachable(a):
 			errs = append(errs, fmt.Errorf("advertise: %s cannot be reached by clients", a))
 		case bindAddr.IsValid() && bindAddr.Is4() != a.Unmap().Is4():
 			errs = append(errs, fmt.Errorf("advertise: %s is unreachable, because media listens only on %s: --media [::]:%d accepts IPv4 and IPv6", a, bindAddr, defaultMediaPort))
@@ -89,6 +89,10 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip
 		if err != nil {
 			return nil, fmt.Errorf("advertise: %w", err)
 		}
+		found = slices.DeleteFunc(found, isUnreachable)
+		if len(found) == 0 {
+			return nil, fmt.Errorf("advertise: %s has no address that clients can reach", text)
+		}
 		for _, a := range found {
 			a = a.Unmap()
 			if !slices.Contains(all, a) {
@@ -97,6 +101,11 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip
 		}
 	}
 	return all, nil
+}
+
+// isUnreachable reports whether no client can send media to an address.
+func isUnreachable(a netip.Addr) bool {
+	return a.Unmap().IsUnspecified() || a.IsMulticast() || a.Zone() != ""
 }
 
 // resolveAdvertised returns the addresses of an entry of --advertise.

@@ -96,3 +96,13 @@ func TestAdvertisedAddrsFromInterfaces(t *testing.T) {
 		t.Errorf("with all interfaces excluded: got %v, %v, want loopback", addrs, err)
 	}
 }
+
+// The results of DNS and of the Kubernetes API take the same path as these literals.
+func TestUnreachableAddressesAreNotAdvertised(t *testing.T) {
+	for _, address := range []string{"0.0.0.0", "::", "::ffff:0.0.0.0", "224.0.0.1", "fe80::1%eth0"} {
+		c := Config{Advertise: []string{address}}
+		if got, err := c.advertisedAddrs(t.Context(), netip.IPv6Unspecified()); err == nil {
+			t.Errorf("%s: got %v, want an error", address, got)
+		}
+	}
+}
