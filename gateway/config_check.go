@@ -278,6 +278,7 @@ func splitAddress(address string) (host string, port uint16, err error) {
 	return host, uint16(n), nil
 }
 
+// checkURL validates an optional URL. Its errors do not quote it, because it may contain a secret.
 func checkURL(text string) error {
 	if text == "" {
 		return nil
@@ -285,9 +286,9 @@ func checkURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Host == "":
-		return fmt.Errorf("%q is not an http or https URL", text)
+		return errors.New("the value is not an http or https URL")
 	case u.User != nil, u.RawQuery != "", u.Fragment != "":
-		return fmt.Errorf("%q: must not contain a user, query or fragment", text)
+		return errors.New("the URL must not contain a user, query or fragment")
 	default:
 		return nil
 	}

@@ -51,7 +51,7 @@ Unknown keys are errors; an unknown ` + "`SLUICE_*`" + ` variable is logged as a
 
 A node reloads on SIGHUP, and within 2 s of a change to its configuration file or to a file that a *live* setting names,
 also behind a symbolic link or bind mount. Live settings take effect then; for the others the log asks for a restart.
-After any error the old configuration stays; the log, the *Nodes* tab of /admin, the doctor and the alert SluiceReloadFailed report it.
+After any error the old settings stay, but valid files reload; the log, the *Nodes* tab of /admin, the doctor and the alert SluiceReloadFailed report it.
 A reload never removes the last source of authentication, the issuer check
 or the audience check: that needs a restart.
 

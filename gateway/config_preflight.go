@@ -31,10 +31,16 @@ func (c *Config) Preflight(ctx context.Context) (warnings, refusals []error) {
 	err, doubts := c.Check(), c.inputWarnings()
 	if err == nil { // the rest relies on valid settings
 		doubts = append(doubts, c.ffmpegWarnings(ctx)...)
-		err = errors.Join(append(c.fileErrors(), c.checkCertificates(), c.checkAuthURLs(ctx), c.checkRecordingTools(),
-			c.checkParquetStore(), c.checkIdentityFiles(), c.checkInterfaces(), settingError("data", checkDirectory(c.Data)))...)
+		err = c.checkInputs(ctx)
 	}
 	return flattenErrors(c.Explain(errors.Join(doubts...))), flattenErrors(c.Explain(err))
+}
+
+// checkInputs returns the errors that New would find in the files, tools and interfaces
+// that a valid configuration names.
+func (c *Config) checkInputs(ctx context.Context) error {
+	return errors.Join(append(c.fileErrors(), c.checkCertificates(), c.checkAuthURLs(ctx), c.checkRecordingTools(),
+		c.checkParquetStore(), c.checkIdentityFiles(), c.checkInterfaces(), settingError("data", checkDirectory(c.Data)))...)
 }
 
 // canPreview reports whether all paths are set and none is a pipe, which can be read only once.

@@ -7,9 +7,11 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api/listener"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/bridge/dial"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/room/drain"
@@ -80,13 +82,13 @@ func (r *reloader) run(ctx context.Context) {
 				continue
 			}
 		}
-		err := r.reload()
+		err := redact(r.reload(ctx))
 		r.report(&reloadResult{r.applied.DialAllow, err})
 		if err != nil {
 			r.log.Error("configuration not reloaded: keeping the previous one", "err", err)
 			// The files of the old configuration are still in use, so a key that is
 			// removed from them must stop working.
-			if filesErr := r.secrets.load(&r.applied); filesErr != nil && filesErr.Error() != err.Error() {
+			if filesErr := redact(r.secrets.refresh(&r.applied)); filesErr != nil && filesErr.Error() != err.Error() {
 				r.log.Error("keys and certificates cannot be read: keeping the previous ones", "err", filesErr)
 			}
 		}
@@ -110,7 +112,7 @@ func (c *Config) reloadedFiles() []string {
 
 // reload loads the configuration and applies its reloadable settings. On error it
 // applies nothing.
-func (r *reloader) reload() error {
+func (r *reloader) reload(ctx context.Context) error {
 	r.files = fileWatcher{}
 	r.files.add(r.applied.reloadedFiles()...)
 	cfg, err := r.load()
@@ -119,6 +121,9 @@ func (r *reloader) reload() error {
 	}
 	r.files.add(cfg.reloadedFiles()...)
 	if err := cfg.Check(); err != nil { // it must also be valid after a restart
+		return err
+	}
+	if err := r.checkNextStart(ctx, &cfg); err != nil {
 		return err
 	}
 	next := effectiveConfig(cfg, r.started)
@@ -152,6 +157,29 @@ func (r *reloader) reload() error {
 	r.loaded, r.applied = cfg, *next
 	r.log.Info("configuration reloaded")
 	return nil
+}
+
+// checkNextStart returns the errors with which changed settings would make the next start fail.
+// It omits those that the configuration in effect has too, such as a file that was removed after
+// the start.
+func (r *reloader) checkNextStart(ctx context.Context, cfg *Config) error {
+	changed := slices.DeleteFunc(options(), func(o option) bool { return reflect.DeepEqual(o.value(cfg), o.value(&r.applied)) })
+	if len(changed) == 0 {
+		return nil
+	}
+	for _, o := range changed {
+		if path, _ := o.value(cfg).(string); flagvalue.IsPath(o.placeholder) {
+			r.files.add(path) // so that correcting the file clears the error
+		}
+	}
+	errs := flattenErrors(cfg.checkInputs(ctx))
+	if len(errs) == 0 {
+		return nil
+	}
+	for _, known := range flattenErrors(r.applied.checkInputs(ctx)) {
+		errs = slices.DeleteFunc(errs, func(err error) bool { return err.Error() == known.Error() })
+	}
+	return cfg.Explain(errors.Join(errs...))
 }
 
 // effectiveConfig returns started with the reloadable settings of cfg applied. The

@@ -29,8 +29,19 @@ type secrets struct {
 	authWebhook *auth.Webhook
 	webhooks    *webhook.Outbox // receives new secrets, but is not owned
 
+	files    secretFiles // in effect
 	log      *slog.Logger
 	warnings []error // logged by the previous load
+}
+
+// secretFiles holds the contents of the files that a reload reads. Those of an unset file are zero.
+type secretFiles struct {
+	tokens      *auth.Tokens
+	keys        auth.Verifier
+	cert        *tls.Certificate
+	iceServers  []iceserver.Server
+	webhook     map[string][]webhook.Secret
+	authWebhook [][]byte
 }
 
 // openSecrets reads the configured files. The caller must close the result.
@@ -78,41 +89,75 @@ func (s *secrets) externalICEServers() []iceserver.Server { return *s.iceServers
 // load reads and installs the files that cfg names. It installs nothing unless all of
 // them are valid. Calls must not overlap.
 func (s *secrets) load(cfg *Config) error {
-	verifiers, err := s.newVerifiers(cfg)
-	if err != nil {
+	var files secretFiles
+	if err := files.read(cfg, s.log); err != nil {
 		return err
 	}
-	var cert *tls.Certificate
-	if cfg.TLSCert != "" {
-		pair, err := bounded.LoadKeyPair(cfg.TLSCert, cfg.TLSKey)
-		if err != nil {
-			return settingError("tls-cert, tls-key", err)
-		}
-		cert = &pair
-	}
-	servers, _, err := iceserver.Load(cfg.ICEServersFile)
-	if err != nil {
-		return settingError("ice-servers-file", err)
-	}
-	webhookSecrets, err := loadWebhookSecrets(cfg)
-	if err != nil {
-		return err
-	}
-	if s.authWebhook != nil {
-		keys, err := loadAuthWebhookSecrets(cfg)
-		if err != nil {
-			return err
-		}
-		s.authWebhook.SetSecrets(keys)
-	}
-	s.verifiers.Store(verifiers)
-	s.iceServers.Store(&servers)
-	if s.webhooks != nil && len(webhookSecrets) > 0 {
-		s.webhooks.SetEndpointSecrets(webhookSecrets)
-	}
-	s.cert.Store(cert)
-	s.logNewWarnings(cfg.inputWarnings())
+	s.install(files, cfg)
 	return nil
+}
+
+// refresh is load for the configuration in effect. It installs each file that is valid, and
+// keeps the previous contents of the others.
+func (s *secrets) refresh(cfg *Config) error {
+	files := s.files
+	err := files.read(cfg, s.log)
+	s.install(files, cfg)
+	return err
+}
+
+func (s *secrets) install(files secretFiles, cfg *Config) {
+	s.files = files
+	if s.authWebhook != nil {
+		s.authWebhook.SetSecrets(files.authWebhook)
+	}
+	s.verifiers.Store(s.newVerifiers())
+	s.iceServers.Store(&files.iceServers)
+	if s.webhooks != nil && len(files.webhook) > 0 {
+		s.webhooks.SetEndpointSecrets(files.webhook)
+	}
+	s.cert.Store(files.cert)
+	s.logNewWarnings(cfg.inputWarnings())
+}
+
+// read replaces the contents of each valid file that cfg names, and returns the errors of the others.
+func (f *secretFiles) read(cfg *Config, log *slog.Logger) error {
+	var errs []error
+	isValid := func(err error) bool {
+		errs = append(errs, err)
+		return err == nil
+	}
+	if cfg.AuthTokenFile != "" {
+		if tokens, err := loadTokens(cfg.AuthTokenFile); isValid(settingError("auth-token-file", err)) {
+			f.tokens = tokens
+		}
+	}
+	if cfg.AuthKeyFile != "" {
+		if keys, err := loadKeys(cfg.AuthKeyFile); isValid(settingError("auth-key-file", err)) {
+			if keys.HasPrivate() {
+				log.Warn("auth-key-file holds a private key; give nodes only the public key, so that a stolen file cannot sign tokens",
+					"file", cfg.AuthKeyFile, "do", "openssl pkey -in FILE -pubout")
+			}
+			f.keys = keys.WithPolicy(cfg.jwtPolicy())
+		}
+	}
+	if cfg.TLSCert != "" {
+		if pair, err := bounded.LoadKeyPair(cfg.TLSCert, cfg.TLSKey); isValid(settingError("tls-cert, tls-key", err)) {
+			f.cert = &pair
+		}
+	}
+	if servers, _, err := iceserver.Load(cfg.ICEServersFile); isValid(settingError("ice-servers-file", err)) {
+		f.iceServers = servers
+	}
+	if byURL, err := loadWebhookSecrets(cfg); isValid(err) {
+		f.webhook = byURL
+	}
+	if cfg.AuthWebhook != "" {
+		if keys, err := loadAuthWebhookSecrets(cfg); isValid(err) {
+			f.authWebhook = keys
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // logNewWarnings logs each warning once, however often the files are reloaded.
@@ -125,27 +170,15 @@ func (s *secrets) logNewWarnings(warnings []error) {
 	s.warnings = warnings
 }
 
-// newVerifiers reads the key files that the settings name.
-func (s *secrets) newVerifiers(cfg *Config) (*access.Verifiers, error) {
+// newVerifiers combines the installed key files with the authentication services.
+func (s *secrets) newVerifiers() *access.Verifiers {
 	out := &access.Verifiers{}
 	var verifiers []auth.Verifier // local ones first
-	if cfg.AuthTokenFile != "" {
-		tokens, err := loadTokens(cfg.AuthTokenFile)
-		if err != nil {
-			return nil, settingError("auth-token-file", err)
-		}
+	if tokens := s.files.tokens; tokens != nil {
 		verifiers, out.Static = append(verifiers, tokens), tokens
 	}
-	if cfg.AuthKeyFile != "" {
-		keys, err := loadKeys(cfg.AuthKeyFile)
-		if err != nil {
-			return nil, settingError("auth-key-file", err)
-		}
-		if keys.HasPrivate() {
-			s.log.Warn("auth-key-file holds a private key; give nodes only the public key, so that a stolen file cannot sign tokens",
-				"file", cfg.AuthKeyFile, "do", "openssl pkey -in FILE -pubout")
-		}
-		verifiers = append(verifiers, keys.WithPolicy(cfg.jwtPolicy()))
+	if s.files.keys != nil {
+		verifiers = append(verifiers, s.files.keys)
 	}
 	if s.jwks != nil {
 		verifiers = append(verifiers, s.jwks)
@@ -156,5 +189,5 @@ func (s *secrets) newVerifiers(cfg *Config) (*access.Verifiers, error) {
 	if len(verifiers) > 0 {
 		out.All = auth.Chain(verifiers...)
 	}
-	return out, nil
+	return out
 }
