@@ -1522,6 +1522,8 @@ paths:
       description: |
         Requires `admin` and a permanent room (docs/sources.md). Replaces all fields, and reconnects if one has changed. It does not wait for the
         connection. The errors are 422 `invalid-url` and `address-not-allowed`, and 409 `room-encrypted` and `too-many-sources`.
+      parameters:
+        - &verify { name: verify, in: query, schema: { type: boolean }, description: "`true` first tries a given URL, secret or fingerprint, for up to 8 s. A failure gets 422 `source-failed`, and changes nothing." }
       requestBody:
         required: true
         content:
@@ -1547,7 +1549,7 @@ paths:
         Requires `admin`. Fields that are left out stay, and null restores a default. If a secret is stored, a URL with another scheme, host or port
         needs `secret` again (422 `field-invalid`). With the same scheme, host and port, the stored user and password stay unless the URL has its own or `secret` is null. Otherwise like `PUT`.
       parameters:
-        - { name: verify, in: query, schema: { type: boolean }, description: "`true` first connects with a changed URL, secret or fingerprint, for up to 8 s. If that fails, the response is 422 `source-failed`, and nothing changes." }
+        - *verify
       requestBody:
         required: true
         content:

@@ -105,11 +105,17 @@ func (h *Remotes) decode(w http.ResponseWriter, r *api.Request) (remote.Patch, e
 	return remote.Patch{URL: body.URL, Secret: body.Secret, Fingerprint: body.Fingerprint, Publication: body.Publication, Enabled: body.Enabled}, err
 }
 
-// readChange returns the body of a PUT or PATCH, if the caller may store it.
+// readChange returns the change of a PUT or PATCH, if the caller may store it.
 func (h *Remotes) readChange(w http.ResponseWriter, r *api.Request) (remote.Patch, error) {
 	change, err := h.decode(w, r)
 	if err != nil {
 		return change, err
+	}
+	if h.Kind == remote.Source {
+		change.Verify, err = boolParam(r, "verify")
+		if err != nil {
+			return change, err
+		}
 	}
 	if err := checkNames(h.Access, r, map[string]string{"publication": change.Publication.Value}); err != nil {
 		return change, err
@@ -121,12 +127,6 @@ func (h *Remotes) patch(w http.ResponseWriter, r *api.Request) error {
 	change, err := h.readChange(w, r)
 	if err != nil {
 		return err
-	}
-	if h.Kind == remote.Source {
-		change.Verify, err = boolParam(r, "verify")
-		if err != nil {
-			return err
-		}
 	}
 	info, err := h.Service.Patch(r.Context(), r.Caller, h.id(r), change)
 	if err != nil {
@@ -143,7 +143,7 @@ func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
 	var endpoint remote.Endpoint
 	var options remote.Options
 	change.Apply(&endpoint, &options)
-	info, created, err := h.Service.Put(r.Context(), r.Caller, h.id(r), endpoint, options)
+	info, created, err := h.Service.Put(r.Context(), r.Caller, h.id(r), endpoint, options, change.Verify)
 	if err != nil {
 		return err
 	}

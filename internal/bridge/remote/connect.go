@@ -56,6 +56,9 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 	if err != nil {
 		return t.failure(err)
 	}
+	if t.logins.device != nil {
+		t.running.Go(func() { t.s.storeProof(ctx, t.record) })
+	}
 	started = sync.OnceFunc(started)
 	ended, err := t.s.cfg.Ingest(ctx, labels, reader, func(s ingest.SourceStatus) {
 		state := connecting

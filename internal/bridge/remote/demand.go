@@ -38,8 +38,8 @@ func (s *Service) Demand(ctx context.Context, name, publication string) {
 // request records a use of a publication, and reports whether its first media is yet to come.
 func (s *Service) request(room, publication string) (pending bool) {
 	v := s.supervisor(room)
-	for _, item := range s.cfg.Node.Registry.Items(Source.item(), room) {
-		if t := v.task(ID{Source, room, item.Name}); t == nil || t.record.revision != item.Revision {
+	for _, r := range s.records(room, Source) {
+		if t := v.task(r.id); t == nil || t.record.savedRevision() != r.savedRevision() {
 			return true // the supervisor is about to load it
 		}
 	}

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"maps"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -19,7 +20,10 @@ const maxDeviceLogins = 4
 // Some cameras answer a wrong path like a wrong password. So a proven source, one that has connected
 // before, is paused only by the failures of other proven sources.
 type device struct {
+	reserved int // how many of maxDeviceLogins are left to others
+
 	mu        sync.Mutex
+	retained  *time.Timer // see retain
 	all       failedLogins
 	proven    failedLogins
 	undecided int
@@ -41,11 +45,12 @@ func (d *device) begin(forced, proven bool) (changed <-chan struct{}, pausedUnti
 	if time.Since(failed.last) >= loginPause {
 		failed.failures = 0
 	}
-	if forced || failed.failures+d.undecided < maxDeviceLogins {
+	limit := maxDeviceLogins - d.reserved
+	if forced || failed.failures+d.undecided < limit {
 		d.undecided++
 		return nil, pausedUntil
 	}
-	if failed.failures >= maxDeviceLogins {
+	if failed.failures >= limit {
 		pausedUntil = failed.last.Add(loginPause)
 	}
 	if d.changed == nil {
@@ -72,6 +77,16 @@ func (d *device) end(err error, proven bool) {
 	}
 }
 
+// retain keeps a device that no task refers to until its failures have expired.
+func (d *device) retain() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.retained != nil {
+		d.retained.Stop()
+	}
+	d.retained = time.AfterFunc(loginPause, func() { runtime.KeepAlive(d) })
+}
+
 type deviceKey struct{ host, user, secret string }
 
 // devices holds each device for as long as a task refers to it.
@@ -85,7 +100,16 @@ func (s *devices) of(r bridge.Remote) *device {
 	if !strings.HasPrefix(r.URL.Scheme, bridge.RTSP) || r.URL.User == nil && r.Secret == "" {
 		return nil
 	}
-	key := deviceKey{strings.ToLower(r.URL.Host), r.URL.User.String(), r.Secret}
+	return s.get(deviceKey{strings.ToLower(r.URL.Host), r.URL.User.String(), r.Secret}, 0)
+}
+
+// ofVerifications returns the device that counts the verifications at a record's target, whatever
+// their user and password. It leaves one login to the stored source, whose password may be wrong too.
+func (s *devices) ofVerifications(target string) *device {
+	return s.get(deviceKey{host: strings.ToLower(target)}, 1)
+}
+
+func (s *devices) get(key deviceKey, reserved int) *device {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if d := s.byKey[key].Value(); d != nil {
@@ -95,7 +119,7 @@ func (s *devices) of(r bridge.Remote) *device {
 		s.byKey = map[deviceKey]weak.Pointer[device]{}
 	}
 	maps.DeleteFunc(s.byKey, func(_ deviceKey, d weak.Pointer[device]) bool { return d.Value() == nil })
-	d := new(device)
+	d := &device{reserved: reserved}
 	s.byKey[key] = weak.Make(d)
 	return d
 }

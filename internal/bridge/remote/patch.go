@@ -19,7 +19,7 @@ const patchAttempts = 8
 type Patch struct {
 	URL, Secret, Fingerprint, Publication jsonbody.Field[string]
 	OnDemand, Enabled                     jsonbody.Field[bool]
-	// Verify refuses a change with which a source does not connect.
+	// Verify refuses a URL, secret or fingerprint with which a source does not connect.
 	Verify bool
 }
 
@@ -83,7 +83,7 @@ func (s *Service) patchOnce(ctx context.Context, caller access.Principal, id ID,
 	if !p.Secret.Set && r.Secret != "" && r.Target != old.Target {
 		return Info{}, problem.InvalidField("secret is needed again when the scheme, host or port changes. Send null for none.")
 	}
-	if p.Verify && (r.Endpoint != endpoint || r.Fingerprint != old.Fingerprint) {
+	if p.Verify && (p.URL.Set || p.Secret.Set || p.Fingerprint.Set) {
 		if err := s.verify(ctx, caller, r); err != nil {
 			return Info{}, err
 		}

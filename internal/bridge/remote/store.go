@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,6 +32,9 @@ type record struct {
 	// if it was stored before every member knew creatorVersion.
 	Creator string `json:"creator,omitempty"`
 	Holder  string `json:"holder,omitempty"`
+	// Proven is the revision with which a camera accepted the login, or 0; see storeProof. A release
+	// that does not know it loses nothing but the proof, so it needs no registry version.
+	Proven uint64 `json:"proven,omitempty"`
 
 	id       ID
 	revision uint64
@@ -41,6 +45,9 @@ func decode(k Kind, item cluster.Item) record {
 	_ = json.Unmarshal(item.Value, &r) // what cannot be read gets causeInvalidURL
 	return r
 }
+
+// savedRevision returns the revision of the last change by a caller.
+func (r *record) savedRevision() uint64 { return cmp.Or(r.Proven, r.revision) }
 
 // records returns a room's records of some kinds, each sorted by name.
 func (s *Service) records(room string, kinds ...Kind) (list []record) {
@@ -81,16 +88,19 @@ func (s *Service) describe(r record) Info {
 	if s.cfg.Node.Owns(r.id.Room) {
 		info.Node = s.cfg.Node.ID
 	}
-	if t := s.supervisor(r.id.Room).task(r.id); t != nil && t.record.revision == r.revision {
+	if t := s.supervisor(r.id.Room).task(r.id); t != nil && t.record.savedRevision() == r.savedRevision() {
 		info.Status = t.status()
 	}
 	return info
 }
 
 // Put creates or replaces a source or destination. Unchanged settings keep their connection and
-// their creator.
-func (s *Service) Put(ctx context.Context, creator access.Principal, id ID, e Endpoint, o Options) (_ Info, created bool, err error) {
+// their creator. verify is as in Patch.
+func (s *Service) Put(ctx context.Context, creator access.Principal, id ID, e Endpoint, o Options, verify bool) (_ Info, created bool, err error) {
 	r, err := s.check(ctx, creator, record{id: id, Endpoint: e, Options: o})
+	if err == nil && verify {
+		err = s.verify(ctx, creator, r)
+	}
 	if err != nil {
 		return Info{}, false, err
 	}
@@ -138,6 +148,18 @@ func (s *Service) write(ctx context.Context, r record) (cluster.Item, error) {
 		item.Version = creatorVersion
 	}
 	return s.cfg.Node.Registry.PutItem(ctx, cluster.Request{}, item)
+}
+
+// storeProof notes in a source's record that its login has succeeded, so that this is known after
+// a restart and on the next owner. It does nothing if the record has changed.
+func (s *Service) storeProof(ctx context.Context, r record) {
+	if item, _ := s.cfg.Node.Registry.Item(r.id.Kind.item(), r.id.Room, r.id.Name); r.Proven != 0 || item.Revision != r.revision {
+		return
+	}
+	r.Proven = r.revision
+	if _, err := s.write(ctx, r); err != nil { // the next connection tries again
+		s.cfg.Log.Debug("successful login of a source not stored", "room", r.id.Room, "name", r.id.Name, "err", err)
+	}
 }
 
 // check validates a new record and returns it normalized, with its target.

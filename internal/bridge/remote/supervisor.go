@@ -117,7 +117,7 @@ func (v *supervisor) load() bool {
 		t := v.task(r.id)
 		if t == nil {
 			t = newTask(v.s, r)
-		} else if t.record.revision != r.revision {
+		} else if t.record.savedRevision() != r.savedRevision() {
 			t = newTask(v.s, r)
 			signal(t.logins.resume)
 		}

@@ -42,7 +42,7 @@ type task struct {
 }
 
 func newTask(s *Service, r record) *task {
-	t := &task{s: s, record: r, current: Status{State: idle}, logins: logins{resume: make(chan struct{}, 1)}}
+	t := &task{s: s, record: r, current: Status{State: idle}, logins: logins{proven: r.Proven != 0, resume: make(chan struct{}, 1)}}
 	if e, err := s.cfg.Key.open(r); err != nil {
 		t.unusable = causeKey
 	} else if u, _, err := e.parse(r.id.Kind); err != nil {

@@ -29,6 +29,7 @@ const FrameInterval = 40 * time.Millisecond
 type Config struct {
 	User, Password string // required by Digest authentication, unless User is empty
 	Basic          bool   // Basic authentication instead
+	RefusedPath    string // a path that gets the response to a wrong password
 	Audio          bool   // also send PCMU
 	// FirstKeyframe is the time from Start before which there are only other frames.
 	FirstKeyframe time.Duration
@@ -174,7 +175,7 @@ func (h handler) OnPlay(*gortsplib.ServerHandlerOnPlayCtx) (*base.Response, erro
 }
 
 func (h handler) authorize(c *gortsplib.ServerConn, req *base.Request) (*base.Response, *gortsplib.ServerStream, error) {
-	if h.cfg.User != "" && !c.VerifyCredentials(req, h.cfg.User, h.cfg.Password) {
+	if h.cfg.User != "" && (!c.VerifyCredentials(req, h.cfg.User, h.cfg.Password) || h.cfg.RefusedPath != "" && req.URL.Path == h.cfg.RefusedPath) {
 		return &base.Response{StatusCode: base.StatusUnauthorized}, nil, liberrors.ErrServerAuth{}
 	}
 	return &base.Response{StatusCode: base.StatusOK}, h.stream, nil

@@ -68,6 +68,70 @@ func TestVerifiedPatchKeepsAWorkingSource(t *testing.T) {
 	})
 }
 
+func TestVerificationDoesNotLockACameraOut(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		cam, n := startCamera(t, camera.Config{User: "admin", Password: "right"}), startNode(t)
+		send(t, n, "PUT", source, `{"url":"rtsp://admin@127.0.0.1/a","secret":"wrong"}`, 201)
+		await(t, n, source, "retrying", "unauthorized")
+		var wg sync.WaitGroup
+		for i := range 8 {
+			wg.Go(func() { n.Do(t, "PATCH", source+"?verify=true", fixture.AsJSON, fmt.Sprintf(`{"secret":"typo%d"}`, i)) })
+		}
+		wg.Wait()
+		wantConnections(t, cam, time.Second, 0, 4)
+		if got := send(t, n, "PATCH", source+"?verify=true", `{"secret":"right"}`, 422).Body; !strings.Contains(got, "lockout") {
+			t.Errorf("got %s, want the reason for the pause", got)
+		}
+		send(t, n, "PATCH", source, `{"on_demand":true}`, 200)
+		time.Sleep(35 * time.Minute)
+		send(t, n, "PATCH", source+"?verify=true", `{"secret":"right"}`, 200)
+	})
+}
+
+func TestEverySaveCanBeVerified(t *testing.T) {
+	t.Parallel()
+	const verified, wrong = source + "?verify=true", `{"url":"rtsp://admin@127.0.0.1/a","secret":"wrong"}`
+	for _, method := range []string{"PUT", "PATCH"} {
+		t.Run(method, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				startCamera(t, camera.Config{User: "admin", Password: "right"})
+				n := startNode(t)
+				send(t, n, "PUT", source, wrong, 201)
+				send(t, n, method, verified, wrong, 422)
+				send(t, n, "PATCH", verified, `{"on_demand":true}`, 200)
+				send(t, n, method, verified, strings.Replace(wrong, "wrong", "right", 1), 200)
+			})
+		})
+	}
+}
+
+func TestSourceStaysProvenAfterARestart(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		data := t.TempDir()
+		keepData := func(c *gateway.Config) { c.Data = data }
+		cam, n := startCamera(t, camera.Config{User: "admin", Password: "right", RefusedPath: "/wrong"}), startNode(t, keepData)
+		send(t, n, "PUT", source, `{"url":"rtsp://admin@127.0.0.1/a","secret":"right","on_demand":true}`, 201)
+		viewer := watch(t, n, "yard")
+		wantConnections(t, cam, time.Second, 1, 1)
+		await(t, n, source, "live", "")
+		viewer.Close(t)
+		send(t, n, "POST", "/v1/rooms", `{"name":"hall"}`, 201)
+		for i := range 7 {
+			send(t, n, "PUT", fmt.Sprint("/v1/rooms/hall/sources/", i), `{"url":"rtsp://admin@127.0.0.1/wrong","secret":"right"}`, 201)
+		}
+		stop(t, n)
+
+		before := cam.Accepted()
+		n = fixture.Start(t, keepData, fixture.WithDialLoopback)
+		n.WaitReady(t)
+		wantConnections(t, cam, time.Minute, 0, before+4)
+		gatewaytest.View(t, n.LocalURL(), "yard", fixture.CodecNamed(t, "H264"))
+		await(t, n, source, "live", "")
+	})
+}
+
 func TestDVRWarnsOfAnOnDemandSource(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
