@@ -196,8 +196,9 @@ func (s *Sessions) Participant(id string) (p Participant, known bool) {
 	return b.participant(), known
 }
 
-// Refresh moves a session to a newer token of the same identity. It does not move to another
-// participant that has to wait, because that would then count as being in the call.
+// Refresh moves a session to a newer token of the same identity, but not from a proved identity to
+// a claimed one. It does not move to another participant that has to wait, because that would then
+// count as being in the call.
 func (s *Sessions) Refresh(id, room string, p Principal) error {
 	to, waits := p.bearer(), lookupRoom(s.registry, room).WaitingRoom && !s.isAdmitted(p, room)
 	known, err := s.leases.renew(id, to, func(old bearer) error {
@@ -206,6 +207,8 @@ func (s *Sessions) Refresh(id, room string, p Principal) error {
 			return &problem.Error{Type: "other-identity"}
 		case waits && to.Joined && old.participant() != to.participant():
 			return errNotAdmitted
+		case to.Claimed && !old.Claimed:
+			return problem.Newf("other-identity", "The session's identity is proved, and this token only claims it. Refresh with a token that proves it.")
 		case !to.expires.IsZero() && (old.expires.IsZero() || to.expires.Before(old.expires)):
 			return &problem.Error{Type: "token-not-newer"}
 		}

@@ -108,6 +108,17 @@ func TestRefresh(t *testing.T) {
 	})
 }
 
+func TestClaimedIdentityDoesNotRefreshAProvedOne(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		b, claims := fixture.StartRoom(t), fixture.ClaimsWith("bob", "demo", auth.Publish)
+		claims.Expires = time.Now().Add(time.Minute)
+		session, _ := b.Node.Post(t, "/whip/demo/bob", fixture.Mint(t, claims), fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		b.Call("other-identity", "POST", session+"/refresh", b.Guest("bob"), "")
+		b.Call("", "POST", session+"/refresh", b.Join(fixture.Mint(t, fixture.ClaimsWith("bob", "demo", auth.Publish)), `{}`), "")
+	})
+}
+
 func expiresJSON(at time.Time) string {
 	return `{"expires":"` + at.UTC().Format("2006-01-02T15:04:05.000Z") + `"}`
 }
