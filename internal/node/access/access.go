@@ -94,7 +94,7 @@ func New(cfg Config) *Authority {
 	a.Sessions.storage = a.Storage
 	a.Invites = &Invites{registry: cfg.Registry}
 	a.StreamKeys = &StreamKeys{registry: cfg.Registry, storage: a.Storage}
-	a.Redirects = &Redirects{authority: a, keys: a.keys.list, node: cfg.Node, used: map[string]time.Time{}}
+	a.Redirects = &Redirects{authority: a, keys: a.keys.list, node: cfg.Node, started: time.Now(), used: map[string]time.Time{}}
 	a.Files = &FileKeys{authority: a}
 	a.Links = &RecordingLinks{authority: a}
 	a.Playlists = &Playlists{authority: a}

@@ -41,6 +41,8 @@ type ticket struct {
 	Hops  int    `json:"hops"`
 	Until int64  `json:"exp"` // Unix milliseconds, like the other times
 	Nonce string `json:"nonce"`
+	// Incarnation is that of Node, as the issuer knew it. Older releases leave it out.
+	Incarnation uint64 `json:"inc,omitempty"`
 
 	Identity  string   `json:"sub,omitempty"`
 	Name      string   `json:"name,omitempty"`
@@ -58,6 +60,7 @@ type Redirects struct {
 	authority *Authority
 	keys      func() []cluster.Key
 	node      string
+	started   time.Time
 
 	mu    sync.Mutex           // guards the fields below
 	used  map[string]time.Time // expiry of redeemed tickets, by nonce
@@ -66,8 +69,9 @@ type Redirects struct {
 
 // Issue returns a ticket for another node, or false if no key has reached all nodes yet.
 func (r *Redirects) Issue(p Principal, target Target, node string, hops int) (string, bool) {
+	member, _ := r.authority.registry.Member(node)
 	t := ticket{
-		Target: target, Node: node, Hops: hops, Identity: p.Identity, Name: p.Name, TokenID: p.TokenID,
+		Target: target, Node: node, Incarnation: member.Incarnation, Hops: hops, Identity: p.Identity, Name: p.Name, TokenID: p.TokenID,
 		Moderates: r.authority.moderates(p, target.Room), Lineage: &p.lineage,
 	}
 	if !p.Issued.IsZero() {
@@ -82,7 +86,7 @@ func (r *Redirects) Issue(p Principal, target Target, node string, hops int) (st
 // Redeem verifies a ticket for the target and returns its principal and hop count.
 func (r *Redirects) Redeem(ctx context.Context, text string, target Target) (p Principal, hops int, err error) {
 	t, ok := r.take(text, time.Now())
-	if !ok || t.Target != target {
+	if !ok || t.Target != target || r.predatesStart(t) {
 		return p, 0, r.authority.count(&problem.Error{Type: "ticket-refused"})
 	}
 	if p, err = r.authority.checkCurrent(ctx, t.principal()); err != nil {
@@ -93,6 +97,16 @@ func (r *Redirects) Redeem(ctx context.Context, text string, target Target) (p P
 	}
 	p, err = r.authority.checkAdmitted(ctx, p, target.Room) // the issuer may have had older settings
 	return p, t.Hops, err
+}
+
+// predatesStart reports whether a ticket is for an earlier process of this node, whose used
+// nonces are lost. Either sign alone can be wrong: the issuer's registry may lag, and so may its clock.
+func (r *Redirects) predatesStart(t ticket) bool {
+	if t.Incarnation != 0 && t.Incarnation == r.authority.registry.Self().Incarnation {
+		return false
+	}
+	issued := time.UnixMilli(t.Until).Add(-ticketLife)
+	return time.Since(issued) >= time.Since(r.started) // the latter is monotonic
 }
 
 func (t ticket) principal() Principal {

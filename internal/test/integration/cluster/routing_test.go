@@ -82,6 +82,32 @@ func waitRedirect(t *testing.T, n fixture.Node, path, token, sdp string) *url.UR
 	return at
 }
 
+func TestRedirectTicketEndsWithARestart(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		var last gateway.Config
+		nodes := fixture.StartNodes(t, 3, withURLs, func(c *gateway.Config) { last = *c })
+		entry, owner := nodes[0], nodes[2]
+		sdp, sdpType := fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly), []string{"Content-Type", "application/sdp"}
+		owner.Do(t, "POST", "/whip/demo/first", sdpType, sdp)
+		path, issued := waitRedirect(t, entry, "/whip/demo/second", "", sdp).RequestURI(), time.Now()
+		if resp := owner.Do(t, "POST", path, sdpType, sdp); resp.StatusCode != http.StatusCreated {
+			t.Fatalf("got %d %s, want 201", resp.StatusCode, resp.Body)
+		}
+		if err := owner.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		owner = fixture.Start(t, func(c *gateway.Config) { *c = last })
+		owner.WaitReady(t)
+		if age := time.Since(issued); age >= 30*time.Second {
+			t.Fatalf("the restart took %v, so the ticket has expired", age)
+		}
+		if resp := owner.Do(t, "POST", path, sdpType, sdp); !strings.Contains(resp.Body, "/problems/ticket-refused") {
+			t.Errorf("got %d %.80s, want 401 ticket-refused", resp.StatusCode, resp.Body)
+		}
+	})
+}
+
 // TestRedirectTickets checks that a redirect ticket is valid once, on its target node
 // and for its path.
 func TestRedirectTickets(t *testing.T) {
