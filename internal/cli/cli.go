@@ -139,7 +139,7 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 // of them names. It returns the name of the selected command, or "" if it has
 // printed the help text or the version.
 func parse(args []string, stdout io.Writer) (cmd Commands, name string, err error) {
-	cmd, name, err = ParseWith(args, stdout)
+	cmd, name, err = parseQuickly(args, stdout)
 	path := map[string]string{"serve": cmd.Serve.File, "doctor": cmd.Doctor.File, "health": cmd.Health.File, "backup": cmd.Backup.File}[name]
 	if err != nil || path == "" {
 		return cmd, name, err
@@ -151,19 +151,13 @@ func parse(args []string, stdout io.Writer) (cmd Commands, name string, err erro
 	if err != nil {
 		return cmd, name, err
 	}
-	return ParseWith(args, stdout, kong.Resolvers(file))
+	return parseQuickly(args, stdout, kong.Resolvers(file))
 }
 
 // ParseWith is like parse, but takes additional kong options and does not read
 // the configuration file.
 func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Commands, name string, err error) {
-	separate := append(slices.Clip(options), flagvalue.SeparateSwitchValues())
-	cmd, name, err = parseOnce(args, io.Discard, append(slices.Clip(separate), withoutOtherCommands(args)))
-	if name != "" {
-		return cmd, name, nil
-	}
-	// Help and error messages need the whole grammar.
-	cmd, name, err = parseOnce(args, stdout, separate)
+	cmd, name, err = parseOnce(args, stdout, slices.Concat(options, []kong.Option{flagvalue.SeparateSwitchValues()}))
 	if err == nil {
 		return cmd, name, nil
 	}

@@ -1,11 +1,24 @@
 package cli
 
 import (
+	"io"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 )
+
+// parseQuickly is ParseWith, but builds the whole grammar only for help and error messages.
+func parseQuickly(args []string, stdout io.Writer, options ...kong.Option) (Commands, string, error) {
+	quick := append(slices.Clip(options), flagvalue.SeparateSwitchValues(), withoutOtherCommands(args))
+	if cmd, name, err := parseOnce(args, io.Discard, quick); err == nil && name != "" {
+		return cmd, name, nil
+	}
+	return ParseWith(args, stdout, options...)
+}
 
 // withoutOtherCommands returns an option that leaves out of the grammar all commands that the
 // first words of args rule out. Building those would take most of the time of a short command.
