@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net/http"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -17,8 +18,16 @@ import (
 
 var (
 	errDiverged = errors.New("this node's registry has changes that the leader's lacks, as after restoring nodes from copies of different age. " +
-		"To keep them, stop all nodes and run sluice cluster recover on this one. To discard them, stop it and move the folder registry out of its --data")
+		"Only one side's changes can be kept, so back up both, and repeat the other's revocations. " +
+		"For this node's, stop all nodes and run sluice cluster recover here. For the leader's, stop this node and move the folder registry out of its --data")
 	errRemoved = errors.New("this node was removed from the cluster")
+)
+
+var (
+	// uncheckedKey holds the entryDigest for checkHistory until that has succeeded. Raft may append
+	// the leader's entries before, so a later start cannot take the last one.
+	uncheckedKey = []byte("SluiceUnchecked")
+	divergedKey  = []byte("SluiceDiverged") // present once the node has left the cluster
 )
 
 // Outdated returns why this node's copy no longer follows the cluster, or nil. It does not report
@@ -29,6 +38,8 @@ func (n *Node) Outdated() error {
 		return nil
 	case n.diverged.Load():
 		return errDiverged
+	case n.view.suspended.Load():
+		return errTaken
 	case n.Self().State == Dead:
 		return errRemoved
 	}
@@ -40,7 +51,7 @@ func (n *Node) Outdated() error {
 	return nil
 }
 
-// leaveDiverged ends all exchange with the registries of other nodes.
+// leaveDiverged ends all exchange with the registries of other nodes, until Recover.
 func (n *Node) leaveDiverged(index uint64) {
 	if n.diverged.Swap(true) {
 		return
@@ -49,6 +60,9 @@ func (n *Node) leaveDiverged(index uint64) {
 	n.stop()
 	n.layer.setIsolated(true)
 	n.view.lead.set("")
+	if err := n.store.putStable(divergedKey, indexKey(index)); err != nil {
+		n.log.Error("this node may not notice after a restart that it has left the cluster", "err", err)
+	}
 }
 
 // entryDigest identifies a log entry. The zero value means that there is none.
@@ -59,15 +73,6 @@ type entryDigest struct {
 
 func digestOf(l *raft.Log) entryDigest {
 	return entryDigest{l.Index, l.Term, crc32.Checksum(l.Data, castagnoli)}
-}
-
-// committed returns a lower bound of the commit index.
-func (s *logStore) committed() uint64 {
-	index, _ := s.GetUint64(commitKey) // 0 if it was never stored
-	if commit := s.commit.Load(); commit != nil {
-		return max(index, (*commit)())
-	}
-	return index
 }
 
 // lastCommitted returns the last command in the log that is known to be committed.
@@ -81,19 +86,45 @@ func (s *logStore) lastCommitted() entryDigest {
 	return entryDigest{}
 }
 
+// prepareHistoryCheck chooses the entry for checkHistory. Raft must not have started.
+func (n *Node) prepareHistoryCheck() error {
+	n.store.contradicted = n.leaveDiverged
+	if index, err := n.store.GetUint64(divergedKey); err == nil {
+		n.leaveDiverged(index)
+		return nil
+	}
+	if text, _ := n.store.Get(uncheckedKey); len(text) > 0 {
+		return json.Unmarshal(text, &n.unchecked)
+	}
+	n.unchecked = n.store.lastCommitted()
+	if n.unchecked.Index == 0 {
+		return nil
+	}
+	text, err := json.Marshal(n.unchecked)
+	if err != nil {
+		return err
+	}
+	return n.store.putStable(uncheckedKey, text)
+}
+
 // checkHistory compares the last entry that was committed before this node started with the
 // leader's. Raft compares only terms, which restored voters use a second time. The node must have registered.
 func (n *Node) checkHistory(ctx context.Context) error {
-	own, leaders := n.committedAtStart, entryDigest{}
-	voter, changed := n.view.lead.get()
-	if own.Index != 0 && voter != n.voter {
-		if err := n.client.callLeader(ctx, voter, changed, "entry", fmt.Append(nil, own.Index), &leaders); err != nil {
-			n.log.Debug("failed to compare the log with the leader's", "err", err) // an older leader has no such endpoint
-		}
+	own, leaders := n.unchecked, entryDigest{}
+	var err error
+	if voter, changed := n.view.lead.get(); own.Index != 0 && voter != n.voter {
+		err = n.client.callLeader(ctx, voter, changed, "entry", fmt.Append(nil, own.Index), &leaders)
 	}
-	if n.Self().Incarnation <= own.Index || leaders.Index != 0 && leaders != own {
-		n.leaveDiverged(own.Index)
+	kept, _ := inspectState(filepath.Join(n.machine.dir, keptStateFile))
+	if index := max(own.Index, kept); n.Self().Incarnation <= index || leaders.Index != 0 && leaders != own {
+		n.leaveDiverged(index)
 		return errDiverged
+	}
+	if err == nil && own.Index != 0 {
+		err = n.store.putStable(uncheckedKey, nil)
+	}
+	if err != nil { // an older leader has no such endpoint
+		n.log.Debug("the next start will compare the log with the leader's again", "err", err)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -67,13 +68,9 @@ func testNodeAheadOfRestoredMajority(t *testing.T, sameTerm bool, laterWrites in
 	}
 	restartAll(t, restored, nodes)
 	createRooms(t, restored[0].Node, 100, 100+laterWrites)
-	ahead.start(t, joining(nodes, 3))
-	testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(ahead.Outdated(), errDiverged) })
-	select {
-	case <-ahead.Ready():
-		t.Error("the node is ready")
-	default:
-	}
+	wantDiverged(t, ahead, nodes)
+	ahead.stop(t)
+	wantDiverged(t, ahead, nodes)
 	claimWithRetry(t, restored[0], "room")
 	for _, s := range restored {
 		if err := s.Outdated(); err != nil {
@@ -85,9 +82,55 @@ func testNodeAheadOfRestoredMajority(t *testing.T, sameTerm bool, laterWrites in
 	if err := Recover(ahead.dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := open(t, ahead.dir).Room("room-029"); !ok {
+	restartAll(t, nodes[:1], nodes[:1])
+	if _, ok := ahead.Room("room-029"); !ok {
 		t.Error("the node has lost the changes that only it had")
 	}
+}
+
+// wantDiverged starts a node, which must leave the cluster before it is ready.
+func wantDiverged(t *testing.T, s *testNode, nodes []*testNode) {
+	t.Helper()
+	s.start(t, joining(nodes, 3))
+	testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(s.Outdated(), errDiverged) })
+	select {
+	case <-s.Ready():
+		t.Error("the node is ready")
+	default:
+	}
+}
+
+func TestLastWriteIsKnownAfterARestart(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := startCluster(t, 3)
+		createRooms(t, nodes[0].Node, 0, 1)
+		time.Sleep(3 * commitStoreDelay)
+		for _, s := range nodes {
+			s.stop(t)
+		}
+		nodes[0].start(t, joining(nodes, 3))
+		wantRooms(t, nodes[0].Node, 1)
+	})
+}
+
+func TestFormerVoterAheadOfRestoredLeaderLeaves(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		member, nodes := startFormerVoter(t)
+		leader := nodes[0]
+		older := leader.copyDir(t)
+		createRooms(t, leader.Node, 5, 20)
+		testwait.Eventually(t, "the rooms to arrive", func() bool { return len(member.Rooms("", 0)) == 20 })
+		member.stop(t)
+		leader.stop(t)
+		leader.dir = older
+		restartAll(t, nodes[:1], nodes)
+		wantDiverged(t, member, nodes)
+		member.stop(t)
+		if err := Recover(member.dir); err != nil {
+			t.Fatal(err)
+		}
+		wantRooms(t, open(t, member.dir), 20)
+	})
 }
 
 func setTerm(t *testing.T, dir string, term uint64) {

@@ -262,6 +262,11 @@ func (s *logStore) Set(key, value []byte) error {
 	return s.updateWithRetry(key, func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
 }
 
+// putStable stores a key of this package. Unlike Set it does not retry, and a failure is not recorded for writers.
+func (s *logStore) putStable(key, value []byte) error {
+	return s.tryUpdate(func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
+}
+
 const (
 	minRetryDelay = 10 * time.Millisecond
 	maxRetryDelay = time.Second

@@ -69,6 +69,7 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 	n.running.Go(func() { follow.run(n.ctx) })
 	n.running.Go(func() { n.disk.run(n.ctx, n.layer.setIsolated) })
 	n.running.Go(func() { n.liveness.run(n.ctx) })
+	n.running.Go(func() { n.storeCommitIndex(n.ctx) })
 	n.running.Go(func() { n.discovery.warnOfForeignClusters(n.ctx) })
 	n.running.Go(func() {
 		if err := n.joinCluster(n.ctx); err != nil && n.ctx.Err() == nil {

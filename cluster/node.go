@@ -83,7 +83,7 @@ type Node struct {
 	feed             *feedServer
 	heartbeatTracker heartbeatTracker
 	ties             tieBreaker
-	committedAtStart entryDigest // see checkHistory
+	unchecked        entryDigest // see checkHistory
 	diverged         atomic.Bool
 	pendingJoins     atomic.Int32 // calls of tryJoin
 

@@ -188,6 +188,8 @@ func (s *logStore) restart(first *raft.Log, cluster string) error {
 				return err
 			}
 		}
-		return errors.Join(log.Put(indexKey(first.Index), encodeEntry(first)), tx.Bucket(stableBucket).Put(clusterKey, []byte(cluster)))
+		stable := tx.Bucket(stableBucket)
+		return errors.Join(log.Put(indexKey(first.Index), encodeEntry(first)), stable.Put(clusterKey, []byte(cluster)),
+			stable.Delete(uncheckedKey), stable.Delete(divergedKey))
 	})
 }

@@ -63,7 +63,9 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 		if err := n.replay(); err != nil {
 			return err
 		}
-		n.committedAtStart, n.store.contradicted = n.store.lastCommitted(), n.leaveDiverged
+		if err := n.prepareHistoryCheck(); err != nil {
+			return err
+		}
 	}
 	recent, err := raft.NewLogCache(4*maxBatch, n.store)
 	if err != nil {

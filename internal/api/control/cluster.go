@@ -239,8 +239,9 @@ func (h *Cluster) removeNode(w http.ResponseWriter, r *api.Request) error {
 	switch {
 	case errors.Is(err, cluster.ErrNotFound):
 		return problem.New("node-not-found")
-	case errors.Is(err, cluster.ErrConflict) && force:
-		return problem.Newf("node-alive", "Node %s is the cluster's only voter, so force=1 cannot remove it. Add nodes until there are three.", h.nodeID(r))
+	case errors.Is(err, cluster.ErrConflict) && (force || slices.Equal(h.Node.Registry.Status().Voters, []string{h.nodeID(r)})):
+		return problem.Newf("node-alive", "Node %s is the cluster's only voter, so force=1 cannot remove it, and stopping it stops all changes. "+
+			"Add nodes until there are three, or name another node in --cluster-voters on all nodes.", h.nodeID(r))
 	case errors.Is(err, cluster.ErrConflict), errors.Is(err, cluster.ErrInvalid):
 		return problem.New("node-alive")
 	}
