@@ -38,15 +38,18 @@ func (n *Node) Outdated() error {
 		return nil
 	case n.diverged.Load():
 		return errDiverged
-	case n.view.suspended.Load():
+	case n.view.suspended.Load() && n.self.Load() != nil:
 		return errTaken
 	case n.Self().State == Dead:
 		return errRemoved
 	}
-	if err := n.machine.lastWriteErr(); err != nil {
-		if leader, _ := n.view.lead.get(); leader != "" && leader != n.voter {
-			return fmt.Errorf("this node cannot store the cluster's changes: %w", err)
-		}
+	err := n.machine.lastWriteErr()
+	leader, _ := n.view.lead.get()
+	// The node stays behind if it loses the leader too.
+	isBehind := err != nil && (n.wasBehind.Load() || leader != "" && leader != n.voter)
+	n.wasBehind.Store(isBehind)
+	if isBehind {
+		return fmt.Errorf("this node cannot store the cluster's changes: %w", err)
 	}
 	return nil
 }

@@ -181,6 +181,11 @@ func TestFollowerWithFullLogStaysCurrent(t *testing.T) {
 		states[full.name].full.Store(true)
 		createRooms(t, leader.Node, 1, 2)
 		testwait.Eventually(t, "the node to report that it is outdated", func() bool { return full.Outdated() != nil })
+		leader.stop(t)
+		testwait.Eventually(t, "the leader to be lost", func() bool { return full.Status().Leader == "" })
+		if full.Outdated() == nil {
+			t.Error("the node is no longer outdated without a leader")
+		}
 
 		logs[full.name].full.Store(false)
 		states[full.name].full.Store(false)

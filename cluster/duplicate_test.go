@@ -165,6 +165,9 @@ func TestDisplacedNodeRejoins(t *testing.T) {
 				if got := original.Self(); got != before {
 					t.Errorf("got %+v, want it unchanged from %+v", got, before)
 				}
+				if original.Outdated() == nil {
+					t.Error("the original does not report that it was replaced")
+				}
 				wantUndisturbed(t, nodes[1:], want)
 				copied.stop(t)
 				testwait.Eventually(t, "the original rejoins", func() bool { return original.Self().Incarnation > want.Incarnation })

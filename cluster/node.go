@@ -84,6 +84,7 @@ type Node struct {
 	heartbeatTracker heartbeatTracker
 	ties             tieBreaker
 	unchecked        entryDigest // see checkHistory
+	wasBehind        atomic.Bool // see Outdated
 	diverged         atomic.Bool
 	pendingJoins     atomic.Int32 // calls of tryJoin
 

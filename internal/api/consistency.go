@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -26,6 +27,9 @@ const (
 	PreferCurrent
 	// Local uses the copy as it is.
 	Local
+	// CurrentOrOperator is for what a revoked token must never do. It is Current, except for the
+	// operator's static key, which may have to repair a cluster without a quorum, and gets PreferCurrent.
+	CurrentOrOperator
 )
 
 // preferTimeout is the longest that PreferCurrent delays a request.
@@ -86,6 +90,14 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 		}
 		return served, err
 	}
+	if c == CurrentOrOperator {
+		c = PreferCurrent
+		// Without authentication, or before a node has a cluster, nothing can have been revoked.
+		isOperator := r.hasStaticKey() && r.Caller.AllowsEverywhere(auth.Admin)
+		if s.cfg.Access.Enabled() && n.Registry.Status().ID != "" && !isOperator {
+			c = Current
+		}
+	}
 	if err := r.catchUp(n, c); err != nil && c == Current {
 		return false, err
 	}
@@ -98,13 +110,14 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 	return stages()
 }
 
-// checkRegistry refuses the control API, and offers with a token, while the registry may lack
-// revocations. Running sessions continue. A static key keeps the control API, so that an operator
-// can repair the cluster and fetch recordings: the node's own key file vouches for it.
+func (r *Request) hasStaticKey() bool { return r.Caller.Static && !r.Caller.Joined }
+
+// checkRegistry refuses the control API, offers and HLS while the registry may lack revocations, or
+// that a room has become private. Running sessions continue. A static key keeps the control API, so
+// that an operator can repair the cluster and fetch recordings: the node's own key file vouches for it.
 func (s *Server) checkRegistry(r *Request, route *Route) error {
-	isStaticKey := r.Caller.Static && !r.Caller.Joined
-	guarded := strings.HasPrefix(route.Path, "/v1/") && !isStaticKey || route.Opens != "" && r.Credentials.Token != ""
-	if !guarded || s.cfg.Node == nil || !s.cfg.Access.Enabled() {
+	guarded := strings.HasPrefix(route.Path, "/v1/") && !r.hasStaticKey() || route.Opens != "" || isHLS(route.Path)
+	if !guarded || r.Method == http.MethodOptions || s.cfg.Node == nil || !s.cfg.Access.Enabled() {
 		return nil
 	}
 	return s.cfg.Node.CheckRegistry()

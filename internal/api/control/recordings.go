@@ -37,7 +37,7 @@ func (h *Recordings) Routes() []api.Route {
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
 		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
-		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.PreferCurrent, DeletesVideo: true},
+		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.CurrentOrOperator, DeletesVideo: true},
 		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop), Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
 		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},

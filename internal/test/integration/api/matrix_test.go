@@ -54,7 +54,7 @@ var accessMatrix = map[string]string{
 	"GET /s/:session":                   urlHolders,
 	"PATCH /s/:session":                 urlHolders,
 	"DELETE /s/:session":                urlHolders,
-	"POST /s/:session/refresh":          forViewers,
+	"POST /s/:session/refresh":          "member subscribe all", // a guest only claims the session's identity
 	"GET /s/:session/status":            urlHolders,
 	"GET /s/:session/events":            urlHolders,
 	"POST /s/:session/events":           urlHolders,

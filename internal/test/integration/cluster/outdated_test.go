@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -38,5 +39,34 @@ func TestRemovedNodeIsNotReady(t *testing.T) {
 		fixture.Room{T: t, Node: c.nodes[0]}.Call("", "DELETE", "/v1/nodes/n3?force=1", "all-admin-key", "")
 		testwait.Eventually(t, "the node fails its readiness check", func() bool { return !c.nodes[2].Ready(t) })
 		fixture.Room{T: t, Node: c.nodes[2]}.Offer("registry-unavailable", "/whip/demo", "publish-key")
+	})
+}
+
+func TestRemovedNodeServesNoVideo(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c := startBalancedCluster(t, 3, fixture.WithKeys(t))
+		c.nodes[0].CreateRoom(t, "all-admin-key", `{"name":"demo","public":true,"hls":true}`)
+		fixture.Room{T: t, Node: c.nodes[0]}.Call("", "DELETE", "/v1/nodes/n3?force=1", "all-admin-key", "")
+		testwait.Eventually(t, "the node fails its readiness check", func() bool { return !c.nodes[2].Ready(t) })
+		removed := fixture.Room{T: t, Node: c.nodes[2]}
+		removed.Offer("registry-unavailable", "/whep/demo", "")
+		for _, path := range []string{"/hls/demo/index.m3u8", "/dvr/demo/index.m3u8", "/dvr/demo/clip.mp4?from=1m&to=now"} {
+			removed.Call("registry-unavailable", "GET", path, "", "")
+		}
+	})
+}
+
+func TestSnapshotAndDeletionNeedAQuorum(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		c := startBalancedCluster(t, 3, fixture.WithKeys(t))
+		token := fixture.Mint(t, fixture.ClaimsWith("former", "*", auth.Admin, auth.Record))
+		cutOff := fixture.Room{T: t, Node: c.nodes[2]}
+		c.stop(0)
+		c.stop(1)
+		cutOff.Call("registry-unavailable", "GET", "/v1/cluster/snapshot", token, "")
+		cutOff.Call("registry-unavailable", "DELETE", "/v1/recordings/"+strings.Repeat("a", 26), token, "")
+		cutOff.Call("", "GET", "/v1/cluster/snapshot", "all-admin-key", "")
 	})
 }
