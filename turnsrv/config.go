@@ -79,7 +79,7 @@ type Limits struct {
 	AllocationsOfSession int           // per session; a browser creates one for each server and interface
 	AllocationsOfAddress int           // per address, for credentials that belong to no local session
 	Connections          int           // TCP and TLS connections per node
-	ConnectionsOfAddress int           // TCP and TLS connections per address
+	ConnectionsOfAddress int           // TCP and TLS connections per IPv4 address or IPv6 /64
 	Bytes                int64         // per second and allocation, in both directions together
 	Challenges           int           // responses per second to unauthenticated requests from one /24 or /56
 	ChallengesOfAll      int           // responses per second to all unauthenticated requests

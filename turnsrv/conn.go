@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/pending"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
@@ -129,8 +130,10 @@ func addrPort(a net.Addr) netip.AddrPort {
 type streamConn struct {
 	net.Conn
 	from      netip.AddrPort
-	idle      time.Duration // read timeout while there is no allocation
-	allocated func() bool
+	subnet    netip.Addr
+	opened    time.Time
+	idle      time.Duration
+	idleTimer *time.Timer    // runs while there is no allocation, and closes the connection after idle
 	entry     *pending.Entry // nil unless the listener awaits an admission
 	memory    pending.Charge
 	in        []byte // bytes read but not yet parsed
@@ -164,8 +167,20 @@ const (
 
 func newStreamConn(c net.Conn, idle time.Duration) *streamConn {
 	sc := &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, entry: pending.Of(c), wake: make(chan struct{}, 1)}
-	sc.memory = sc.entry.Charge(streamSize, func() { _ = sc.closeRaw() }) // the reader gets an error and calls Close
+	sc.subnet, sc.opened = fairshare.Subnet(sc.from.Addr()), time.Now()
+	end := func() { _ = sc.closeRaw() } // the reader gets an error and calls Close
+	sc.memory = sc.entry.Charge(streamSize, end)
+	sc.idleTimer = time.AfterFunc(idle, end)
 	return sc
+}
+
+// restartIdleTimer gives the client the idle time to create another allocation.
+func (sc *streamConn) restartIdleTimer() {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	if !sc.ended {
+		sc.idleTimer.Reset(sc.idle)
+	}
 }
 
 var errFrame = errors.New("turnsrv: neither STUN nor channel data")
@@ -214,11 +229,8 @@ func (sc *streamConn) read(handle udp.Handler) error {
 
 // fill reads more data. It extends the deadline only occasionally, not on every read.
 func (sc *streamConn) fill() error {
-	limit := sc.idle
-	if sc.allocated() {
-		limit = allocatedIdleTimeout
-	}
-	if now := time.Now(); sc.deadline.IsZero() || sc.deadline.Sub(now) < limit*3/4 || sc.deadline.Sub(now) > limit {
+	limit := max(sc.idle, allocatedIdleTimeout)
+	if now := time.Now(); sc.deadline.IsZero() || sc.deadline.Sub(now) < limit*3/4 {
 		sc.deadline = now.Add(limit)
 		if err := sc.SetReadDeadline(sc.deadline); err != nil {
 			return err
@@ -316,6 +328,7 @@ func (sc *streamConn) Close() error {
 	sc.closing = true
 	if !sc.ended {
 		sc.ended = true
+		sc.idleTimer.Stop()
 		close(sc.wake)
 	}
 	sc.mu.Unlock()

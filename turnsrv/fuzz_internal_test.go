@@ -98,7 +98,7 @@ func FuzzPacketConn(f *testing.F) {
 	s.cfg.Limits.AllocationsOfSession = 1 << 20
 	s.allocations, s.perSession, s.perAddress = map[*allocation]struct{}{}, map[string]int{}, map[netip.Addr]int{}
 	s.perSubnet = map[netip.Addr]int{}
-	s.packetConns, s.connsPerAddress, s.ports = map[*packetConn]struct{}{}, map[netip.Addr]int{}, map[uint16]bool{}
+	s.packetConns, s.connsPerSubnet, s.ports = map[*packetConn]struct{}{}, map[netip.Addr]int{}, map[uint16]bool{}
 	s.buffers.New = func() any { return new([datagramBuffer]byte) }
 	s.SetOthers(nil)
 	w := &fakeTransport{in: make(chan []byte), at: netip.MustParseAddrPort("127.0.0.1:5000")}

@@ -17,20 +17,19 @@ import (
 type packetConn struct {
 	server    *Server
 	transport transport
+	stream    *streamConn // the transport, unless that is a UDP socket
 	// request is the request that pion is handling. Only the goroutine that calls
 	// ReadFrom uses it.
 	request request
 
-	mu          sync.RWMutex // guards allocations
+	mu          sync.RWMutex // guards allocations; taken after Server.mu and before streamConn.mu
 	allocations map[netip.AddrPort]*allocation
 }
 
 // serve starts a pion server on a socket or connection.
 func (s *Server) serve(c transport) error {
 	pc := &packetConn{server: s, transport: c, allocations: make(map[netip.AddrPort]*allocation)}
-	if sc, ok := c.(*streamConn); ok {
-		sc.allocated = pc.hasAllocations
-	}
+	pc.stream, _ = c.(*streamConn)
 	s.mu.Lock()
 	if s.closing {
 		s.mu.Unlock()
@@ -54,19 +53,10 @@ func (s *Server) serve(c transport) error {
 // removeConn unregisters and closes a packetConn that pion no longer reads.
 func (s *Server) removeConn(pc *packetConn) {
 	s.mu.Lock()
-	delete(s.packetConns, pc)
-	if sc, ok := pc.transport.(*streamConn); ok {
-		decrement(s.connsPerAddress, sc.from.Addr().Unmap())
-	}
+	s.unregisterLocked(pc)
 	s.mu.Unlock()
 	_ = pc.transport.Close() // already closed or broken
 	s.reading.Done()
-}
-
-func (pc *packetConn) hasAllocations() bool {
-	pc.mu.RLock()
-	defer pc.mu.RUnlock()
-	return len(pc.allocations) > 0
 }
 
 func (pc *packetConn) allocationOf(client netip.AddrPort) *allocation {
@@ -75,11 +65,23 @@ func (pc *packetConn) allocationOf(client netip.AddrPort) *allocation {
 	return pc.allocations[client]
 }
 
+func (pc *packetConn) addAllocation(a *allocation) {
+	pc.mu.Lock()
+	defer pc.mu.Unlock()
+	pc.allocations[a.client] = a
+	if pc.stream != nil {
+		pc.stream.idleTimer.Stop()
+	}
+}
+
 func (pc *packetConn) removeAllocation(a *allocation) {
 	pc.mu.Lock()
 	defer pc.mu.Unlock()
 	if pc.allocations[a.client] == a { // the client may already have a newer allocation
 		delete(pc.allocations, a.client)
+		if pc.stream != nil {
+			pc.stream.restartIdleTimer()
+		}
 	}
 }
 
@@ -191,7 +193,7 @@ func (s *Server) accept(l net.Listener) {
 			return
 		}
 		sc := newStreamConn(c, s.cfg.Limits.Idle)
-		if !s.admitConn(sc.from.Addr().Unmap()) {
+		if !s.admitConn(sc) {
 			s.count.refused[RefusedConnection].Add(1)
 			_ = sc.Close() // over the connection limit
 			continue
@@ -201,15 +203,4 @@ func (s *Server) accept(l net.Listener) {
 			s.log.Warn("failed to serve a connection", "err", err)
 		}
 	}
-}
-
-// admitConn counts a new connection. It returns false if that would exceed a limit.
-func (s *Server) admitConn(from netip.Addr) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.packetConns) >= s.cfg.Limits.Connections || s.connsPerAddress[from] >= s.cfg.Limits.ConnectionsOfAddress && !from.IsLoopback() {
-		return false
-	}
-	s.connsPerAddress[from]++
-	return true
 }

@@ -161,11 +161,9 @@ func (g generator) AllocatePacketConn(string, int) (net.PacketConn, net.Addr, er
 	}
 	pc.request.admitted = nil
 	pc.server.reading.Add(1)
-	pc.mu.Lock()
-	pc.allocations[a.client] = a
-	pc.mu.Unlock()
-	if sc, ok := pc.transport.(*streamConn); ok {
-		sc.memory.Admit()
+	pc.addAllocation(a)
+	if pc.stream != nil {
+		pc.stream.memory.Admit()
 	}
 	return a, a.LocalAddr(), nil
 }

@@ -27,15 +27,15 @@ type Server struct {
 	reading          sync.WaitGroup // pion's goroutines, which block in ReadFrom
 	draining         atomic.Bool
 
-	mu              sync.Mutex // guards the rest
-	closing         bool
-	allocations     map[*allocation]struct{}
-	perSession      map[string]int
-	perAddress      map[netip.Addr]int
-	perSubnet       map[netip.Addr]int
-	packetConns     map[*packetConn]struct{}
-	connsPerAddress map[netip.Addr]int // TCP and TLS
-	ports           map[uint16]bool    // reserved relay ports
+	mu             sync.Mutex // guards the rest
+	closing        bool
+	allocations    map[*allocation]struct{}
+	perSession     map[string]int
+	perAddress     map[netip.Addr]int
+	perSubnet      map[netip.Addr]int
+	packetConns    map[*packetConn]struct{}
+	connsPerSubnet map[netip.Addr]int // TCP and TLS
+	ports          map[uint16]bool    // reserved relay ports
 }
 
 // New starts a server. It takes ownership of the sockets and listeners in cfg, even if
@@ -48,7 +48,7 @@ func New(cfg Config) (*Server, error) {
 		buffers:          sync.Pool{New: func() any { return new([datagramBuffer]byte) }},
 		allocations:      make(map[*allocation]struct{}),
 		perSession:       make(map[string]int), perAddress: make(map[netip.Addr]int), perSubnet: make(map[netip.Addr]int),
-		packetConns: make(map[*packetConn]struct{}), connsPerAddress: make(map[netip.Addr]int), ports: make(map[uint16]bool),
+		packetConns: make(map[*packetConn]struct{}), connsPerSubnet: make(map[netip.Addr]int), ports: make(map[uint16]bool),
 	}
 	s.SetOthers(nil)
 	err := cfg.check()

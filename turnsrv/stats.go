@@ -86,7 +86,7 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out.Allocations = len(s.allocations)
-	for _, n := range s.connsPerAddress {
+	for _, n := range s.connsPerSubnet {
 		out.Connections += n
 	}
 	return out
