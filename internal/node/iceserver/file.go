@@ -22,6 +22,9 @@ const (
 	maxLine    = 1024 // bytes
 )
 
+// secretNames matches the names of a shared secret, here and in coturn.
+const secretNames = `(?i:secret|-*static-auth-secret)`
+
 var (
 	// uriPattern matches the URIs of RFC 7064 and RFC 7065, in any case and with optional
 	// slashes.
@@ -33,7 +36,9 @@ var (
 		"secret": "secret",
 	}
 	// secretLabel matches a first word that introduces a shared secret, in any syntax.
-	secretLabel = regexp.MustCompile(`^(?i:secret)(?:[=:]|$)`)
+	secretLabel = regexp.MustCompile(`^` + secretNames + `(?:[=:]|$)`)
+	// labeledSecret matches a word that holds both the label and the secret.
+	labeledSecret = regexp.MustCompile(`^` + secretNames + `=.`)
 
 	errSecretSyntax = errors.New("write a shared secret as secret=TEXT, alone and without spaces; a static login that looks like one needs username= and credential=")
 	errTURNLogin    = errors.New("want username and credential, or secret=TEXT, after a TURN URI")
@@ -177,12 +182,7 @@ func (s *Server) parseLogin(words []string) error {
 
 // hasSecretLabel reports whether the words of a login seem to contain a shared secret.
 func hasSecretLabel(words []string) bool {
-	if len(words) > 1 {
-		if label, value := cutLabel(words[1]); label == "secret" && value != "" {
-			return true
-		}
-	}
-	return secretLabel.MatchString(words[0])
+	return secretLabel.MatchString(words[0]) || len(words) > 1 && labeledSecret.MatchString(words[1])
 }
 
 // cutLabel splits "label=value". The label is "" if it is not one of loginLabels.

@@ -13,6 +13,10 @@ func TestTURNLogins(t *testing.T) {
 		"ann #pw":                     {"ann|#pw|", false},
 		"ann secret":                  {"ann|secret|", false},
 		"user=secret pass=pw":         {"secret|pw|", false},
+		"static-auth-secrets pw":      {"static-auth-secrets|pw|", false},
+		"auth-secret pw":              {"auth-secret|pw|", false},
+		"--secret pw":                 {"--secret|pw|", false},
+		"ann static-auth-secret":      {"ann|static-auth-secret|", false},
 		"ann #":                       {"ann|#|", false},
 		"ann pw== # note":             {"ann|pw==|", false},
 		"secret=s #note":              {"||s", false},
@@ -38,7 +42,11 @@ func TestTURNLogins(t *testing.T) {
 }
 
 func TestMistypedSecretIsNoLogin(t *testing.T) {
-	for _, login := range []string{"secret= hidden", "secret hidden", "Secret: hidden", "secret =hidden", "secret = hidden", "secret=hidden too", "ann secret=hidden"} {
+	for _, login := range []string{
+		"secret= hidden", "secret hidden", "Secret: hidden", "secret =hidden", "secret = hidden", "secret=hidden too", "ann secret=hidden",
+		"static-auth-secret hidden", "static-auth-secret=hidden", "static-auth-secret= hidden", "Static-Auth-Secret: hidden",
+		"--static-auth-secret hidden", "-static-auth-secret=hidden too", "--use-auth-secret --static-auth-secret=hidden",
+	} {
 		list, _, err := parseFile(strings.NewReader("turn:relay.example " + login))
 		if err == nil || !strings.Contains(err.Error(), "without spaces") || strings.Contains(err.Error(), "hidden") {
 			t.Errorf("%s: got %v and %v, want an error that names the cause and not the secret", login, list, err)
