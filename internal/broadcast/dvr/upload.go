@@ -41,6 +41,7 @@ type uploader struct {
 	wake             chan struct{}
 	closed, uploaded atomic.Uint64 // calls of request, and how many of them are done
 	troubled         atomic.Bool
+	refused          sync.Map // the set of each localChunk whose media differs from the stored one
 
 	mu   sync.Mutex // guards done
 	done map[localChunk]storedCopy
@@ -156,46 +157,79 @@ func (u *uploader) uploadAll(ctx context.Context) error {
 	return err
 }
 
-// upload stores a chunk's index after its media, so that only complete chunks are listed. It
-// retries until that succeeds or the chunk is deleted.
+// upload stores a chunk, unless the store has all of it or other media under its name.
 func (u *uploader) upload(ctx context.Context, f folder, c chunk) (err error) {
-	if u.deleter.policy(f.series).verdict(c, circumstances{}) != "" {
+	id := localChunk{f.series, c.chunkID}
+	if _, isRefused := u.refused.Load(id); isRefused || u.deleter.policy(f.series).verdict(c, circumstances{}) != "" {
 		return nil
 	}
+	found, err := u.readStoredState(ctx, f, c)
+	if errors.Is(err, fs.ErrNotExist) { // it was deleted meanwhile
+		return nil
+	} else if err != nil {
+		if ctx.Err() == nil {
+			u.setTrouble(err)
+		}
+		return err
+	}
+	if found.differs {
+		u.refused.Store(id, true)
+		u.log.Warn("a DVR chunk stays on this node, because the store has other media under its name", "room", f.room, "file", u.disk.path(f, c.mediaName()))
+		return nil
+	}
+	c, wasStored := found.covering(c)
 	// The leader's sweep may miss a chunk that is erased during its upload.
 	defer func() {
 		err = errors.Join(err, u.deleter.fromStore(ctx, u.deleter.policy(f.series), c, circumstances{}))
 	}()
-	wasStored := c.last < u.started && u.isStored(ctx, f, c)
-	for _, file := range []string{c.mediaName(), c.name()} {
-		if file == c.name() {
-			u.notes.markPrefix(ctx) // not earlier, because a sweep removes a marker without chunks
+	if wasStored {
+		u.notes.markPrefix(ctx)
+	} else if err := u.put(ctx, f, c, found.hasMedia); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, other := range found.indexes {
+		if other.count >= c.count {
+			continue
 		}
-		upload := store.Upload{Key: storeKey(f, file), File: u.disk.path(f, file), Trouble: func(err error, _ time.Duration) { u.setTrouble(err) }}
-		if _, err := u.store.Put(ctx, upload); errors.Is(err, fs.ErrNotExist) {
-			_ = u.store.Forget(ctx, upload.Key, upload.File) // the leader aborts what is left
-			return nil
-		} else if err != nil {
+		if err := u.store.Delete(ctx, storeKey(f, other.name())); err != nil { // c lists its pieces too
 			return err
 		}
 	}
 	u.setTrouble(nil)
 	u.onUpload()
 	stored := storedCopy{verified: time.Now()}
-	if !wasStored {
+	if !wasStored || c.last >= u.started {
 		stored.uploaded = stored.verified
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.done[localChunk{f.series, c.chunkID}] = stored
+	u.done[id] = stored
 	return nil
 }
 
-func (u *uploader) isStored(ctx context.Context, f folder, c chunk) bool {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	index, err := u.store.Open(ctx, storeKey(f, c.name()))
-	return err == nil && index.Close() == nil
+// put stores a chunk's index after its media, so that only complete chunks are listed. It retries
+// until that succeeds, or returns fs.ErrNotExist if the chunk is deleted.
+func (u *uploader) put(ctx context.Context, f folder, c chunk, hasMedia bool) error {
+	files := []string{c.mediaName(), c.name()}
+	if hasMedia {
+		files = files[1:]
+	}
+	for _, file := range files {
+		if file == c.name() {
+			u.notes.markPrefix(ctx) // not earlier, because a sweep removes a marker without chunks
+		}
+		upload := store.Upload{Key: storeKey(f, file), File: u.disk.path(f, file), Trouble: func(err error, _ time.Duration) { u.setTrouble(err) }}
+		_, err := u.store.Put(ctx, upload)
+		if errors.Is(err, fs.ErrNotExist) {
+			_ = u.store.Forget(ctx, upload.Key, upload.File) // the leader aborts what is left
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (u *uploader) setTrouble(err error) {
