@@ -104,7 +104,7 @@ func (a *Archive) checkComposable(ctx context.Context, m *Manifest, layout Layou
 	case len(m.Parts) == 0:
 		return ErrBusy
 	case m.State == Stored && !a.cfg.inStore(m):
-		return errOtherStore(m)
+		return a.reportOtherStore(m)
 	}
 	if err := a.CanCompose(ctx); err != nil {
 		return err

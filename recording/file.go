@@ -148,7 +148,7 @@ func openLocal(name string) (content io.ReadSeekCloser, size int64, err error) {
 
 func (a *Archive) openStored(ctx context.Context, m *Manifest, name string) (content io.ReadSeekCloser, size int64, err error) {
 	if !a.cfg.inStore(m) {
-		return nil, 0, errOtherStore(m)
+		return nil, 0, a.reportOtherStore(m)
 	}
 	object, err := a.cfg.Store.Open(ctx, m.key(name))
 	if err != nil {

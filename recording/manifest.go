@@ -89,7 +89,7 @@ type Manifest struct {
 	Nodes   []string `json:"nodes"`           // the nodes that recorded it, in order
 	// Resumes is the id of the recording that ended with its node and that this one continues.
 	Resumes string `json:"resumes,omitempty"`
-	// Recovers is the id of the recording that was lost with its node, and whose backup this one was made from.
+	// Recovers is the id of the recording that was lost with its node, and whose backup or restored disk this one was made from.
 	Recovers string `json:"recovers,omitempty"`
 	// SharedWith lists the identities that may watch a shared recording. See [Archive.SetParticipant].
 	SharedWith []string `json:"shared_with,omitempty"`

@@ -49,18 +49,6 @@ func (m *Manifest) key(name string) string { return store.Key(m.Room, m.ID, name
 // files. For one that is stored already, it uploads what composing has changed.
 func (a *Archive) upload(ctx context.Context, e *entry) error {
 	r := a.table.recordOf(e)
-	objects, commit, keep := r.objects(), a.advance, a.cfg.limitsOf(&r).Time.Milliseconds()
-	isSync := r.State == Stored
-	if isSync {
-		objects, commit = r.mutableObjects(), a.table.replace
-	}
-	if r.Adopted {
-		keep = r.Keep
-	}
-	r.State, r.Store, r.Error, r.Unsynced = Stored, a.cfg.Store.URL(r.key(manifestFile)), "", false
-	if err := (&record{Manifest: r.Manifest, Keep: keep, Backup: r.Backup}).save(filepath.Join(e.dir, storedFile)); err != nil {
-		return err
-	}
 	onRetry := func(err error, next time.Duration) {
 		a.cfg.Log.Warn("uploading a recording failed and will be retried", "recording", r.ID, "room", r.Room, "err", err, "again_ms", next.Milliseconds())
 		a.table.change(func() {
@@ -70,6 +58,28 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 				}
 			}
 		})
+	}
+	objects, commit, keep := r.mutableObjects(), a.table.replace, a.cfg.limitsOf(&r).Time.Milliseconds()
+	isSync := r.State == Stored
+	if !isSync {
+		stored, err := a.awaitStoredState(ctx, &r.Manifest, onRetry)
+		if err != nil {
+			return err
+		}
+		if stored.conflictsWith(&r.Manifest) {
+			return a.keepSeparately(e)
+		}
+		if objects, err = stored.remaining(e.dir, &r.Manifest); err != nil {
+			return err
+		}
+		commit = a.advance
+	}
+	if r.Adopted {
+		keep = r.Keep
+	}
+	r.State, r.Store, r.Error, r.Unsynced = Stored, a.cfg.Store.URL(r.key(manifestFile)), "", false
+	if err := (&record{Manifest: r.Manifest, Keep: keep, Backup: r.Backup}).save(filepath.Join(e.dir, storedFile)); err != nil {
+		return err
 	}
 	for _, o := range objects {
 		if isSync { // before each, because an upload outlasts any outage
@@ -140,7 +150,7 @@ func (a *Archive) deleteStoredComposite(ctx context.Context, dir string, m *Mani
 func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) error {
 	switch {
 	case m.State == Stored && !a.cfg.inStore(m):
-		return errOtherStore(m)
+		return a.reportOtherStore(m)
 	case m.State != Stored && (m.State != Uploading || a.cfg.Store == nil):
 		return nil
 	}
@@ -163,7 +173,9 @@ func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) err
 	return nil
 }
 
-func errOtherStore(m *Manifest) error {
+// reportOtherStore also logs the error that it returns, because the API omits the text of ErrStore.
+func (a *Archive) reportOtherStore(m *Manifest) error {
+	a.cfg.Log.Warn("a recording is stored outside the current --record-store", "recording", m.ID, "room", m.Room, "url", m.Store)
 	return fmt.Errorf("%w: the recording is at %s, which is not in --record-store any more", ErrStore, m.Store)
 }
 
