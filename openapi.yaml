@@ -2999,7 +2999,7 @@ components:
         cause: { type: string, enum: [stopped, off-air, room-ended, rotated, disk, moved, node-stopped, node-lost], description: Why the recording ended. }
         series: { type: string, description: "After a rotation, resumption or recovery, the ID of the first recording." }
         resumes: { type: string, description: The ID of the recording that ended with its node and that this one continues. `omitted` describes the gap. }
-        recovers: { type: string, description: "The ID of the recording that was lost with its node, and whose backup this one was made from (docs/recording.md#back-up-running-recordings)." }
+        recovers: { type: string, description: "The ID of the recording that was lost with its node, and whose backup or restored disk this one was made from (docs/recording.md#back-up-running-recordings)." }
         duration_ms: { type: integer }
         bytes: { type: integer, description: The total size of the parts and the composed video. }
         interrupted: { type: boolean, description: "Whether the node was killed. Up to the last second is then missing, and after a recovery also the time since the last backup." }
