@@ -64,8 +64,17 @@ func TestConnectionsAreSharedBySubnet(t *testing.T) {
 		"an idle connection loses it":   {{1, 10, none, 9}, {2, 9, none, 9}, {3, 1, none, 1}, {2, 1, none, 1}},
 		"live sessions above one tenth": {{1, 12, session, 11}, {2, 9, none, 9}},
 		"live sessions up to one tenth": {
-			{1, 2, session, 2}, {2, 2, session, 2}, {3, 2, session, 2}, {4, 2, session, 2}, {5, 2, session, 2},
-			{6, 2, session, 2}, {7, 2, session, 2}, {8, 2, session, 2}, {9, 2, session, 2}, {10, 2, session, 2}, {11, 1, none, 0},
+			{1, 2, session, 2},
+			{2, 2, session, 2},
+			{3, 2, session, 2},
+			{4, 2, session, 2},
+			{5, 2, session, 2},
+			{6, 2, session, 2},
+			{7, 2, session, 2},
+			{8, 2, session, 2},
+			{9, 2, session, 2},
+			{10, 2, session, 2},
+			{11, 1, none, 0},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

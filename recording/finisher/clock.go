@@ -144,7 +144,7 @@ func place(audio, video []*segment) {
 		default:
 			if i > 0 {
 				at := s.samples[0].Time
-				lag -= video[i-1].handoverError(s, at+s.measure(curve{{0, lag}}).offsetAt(at))
+				lag -= video[i-1].handoverError(s, at+s.measure(curve{{0, lag}}).offsetAt(at)) //nolint:gosec // i is positive
 			}
 			s.move(s.measure(curve{{0, lag}}))
 		}

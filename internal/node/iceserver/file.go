@@ -23,7 +23,7 @@ const (
 )
 
 // secretNames matches the names of a shared secret, here and in coturn.
-const secretNames = `(?i:secret|-*static-auth-secret)`
+const secretNames = `(?i:secret|-*static-auth-secret)` //nolint:gosec // names of a setting
 
 var (
 	// uriPattern matches the URIs of RFC 7064 and RFC 7065, in any case and with optional
