@@ -69,8 +69,8 @@ func (n *Node) chargeFor(w diskspace.Writer, k kind, body any) spaceCharge {
 	}
 }
 
-// urgencyOf returns the bytes that a command must leave whoever writes it, and whether it locks a
-// room or revokes tokens.
+// urgencyOf returns how many bytes of the reserve must remain after a command, for any writer, and
+// whether the command locks a room or revokes tokens.
 func (n *Node) urgencyOf(k kind, body any) (keep int64, moderates bool) {
 	switch b := body.(type) {
 	case Revocation:
