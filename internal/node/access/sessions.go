@@ -208,7 +208,7 @@ func (s *Sessions) Refresh(id, room string, p Principal) error {
 		case waits && to.Joined && old.participant() != to.participant():
 			return errNotAdmitted
 		case to.Claimed && !old.Claimed:
-			return problem.Newf("other-identity", "The session's identity is proved, and this token only claims it. Refresh with a token that proves it.")
+			return problem.Newf("other-identity", "The session's identity is authenticated, but this token's is unverified. Refresh with a token that authenticates it.")
 		case !to.expires.IsZero() && (old.expires.IsZero() || to.expires.Before(old.expires)):
 			return &problem.Error{Type: "token-not-newer"}
 		}
