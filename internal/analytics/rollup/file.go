@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/sluicemedia/sluice/internal/base/boltfile"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // ErrNewerFormat is the error of Open for a file that a later release wrote. The file is unchanged.
@@ -140,7 +141,7 @@ func (s *Store) openOrSetAside() (*file, error) {
 // setAside renames the file and creates an empty one.
 func (s *Store) setAside(damage error) (*file, error) {
 	aside := s.cfg.Path + ".damaged"
-	if err := os.Rename(s.cfg.Path, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := osfile.Rename(s.cfg.Path, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	s.cfg.Logger.Error("the analytics roll-ups are damaged; starting with empty ones", "moved_to", aside, "err", damage)
@@ -149,15 +150,14 @@ func (s *Store) setAside(damage error) (*file, error) {
 
 // replaceDamaged continues with an empty file. The caller holds writeMu.
 func (s *Store) replaceDamaged(damage error) {
+	if !boltfile.CanRenameOpen {
+		_ = s.file.db.Close() // it waits for readers
+	}
 	f, err := s.setAside(damage)
 	if err != nil {
 		s.warn("cannot replace the damaged analytics roll-ups", "err", err)
 		return
 	}
-	s.swap(f)
-}
-
-func (s *Store) swap(f *file) {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()
 	_ = s.file.db.Close()
@@ -174,10 +174,9 @@ func (s *Store) shrink() error {
 	if err != nil {
 		return err
 	}
-	if err := os.Rename(temporary, s.cfg.Path); err != nil {
-		_ = f.db.Close()
-		return err
-	}
-	s.swap(f)
-	return nil
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	f.db, err = boltfile.Replace(s.cfg.Path, s.file.db, f.db)
+	s.file = f
+	return err
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/boltfile"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // MetaBucket is the bucket that holds a file's format and ID.
@@ -68,7 +69,7 @@ func OpenFile(path string, load func(*bbolt.Tx) error, onDamage func(backup stri
 		return f, err
 	}
 	backup := path + ".damaged-" + time.Now().UTC().Format("20060102T150405.000")
-	if renameErr := os.Rename(path, backup); renameErr != nil {
+	if renameErr := osfile.Rename(path, backup); renameErr != nil {
 		return nil, errors.Join(err, renameErr)
 	}
 	onDamage(backup, err)

@@ -106,8 +106,7 @@ func (f *File) Shrink() error {
 	return nil
 }
 
-// rewrite replaces the file with a compact copy. The copy is renamed while it is open, so that
-// one of the two is usable and locked whichever step fails. The caller holds f.writeMu.
+// rewrite replaces the file with a compact copy. The caller holds f.writeMu.
 func (f *File) rewrite() error {
 	temp := f.path + shrinkSuffix
 	if err := os.RemoveAll(temp); err != nil {
@@ -117,15 +116,11 @@ func (f *File) rewrite() error {
 	if err != nil {
 		return err
 	}
-	if err = boltfile.Guard(func() error { return bbolt.Compact(db, f.db, 0) }); err == nil {
-		err = os.Rename(temp, f.path)
-	}
-	if err != nil {
+	if err := boltfile.Guard(func() error { return bbolt.Compact(db, f.db, 0) }); err != nil {
 		return errors.Join(err, db.Close(), os.Remove(temp))
 	}
 	f.mu.Lock()
-	old := f.db
-	f.db = db
+	f.db, err = boltfile.Replace(f.path, f.db, db)
 	f.mu.Unlock()
-	return errors.Join(atomicfile.SyncDir(filepath.Dir(f.path)), old.Close())
+	return errors.Join(err, atomicfile.SyncDir(filepath.Dir(f.path)))
 }

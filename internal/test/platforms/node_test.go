@@ -190,5 +190,5 @@ func testProgram(t *testing.T, program []string) {
 func TestE2EARM64(t *testing.T) {
 	p := arm64(t)
 	testProgram(t, p.build(t, "build", "."))
-	p.testPackages(t, "protect") // its ciphers use the processor's instructions
+	p.testPackages(t, ".", "base/protect") // its ciphers use the processor's instructions
 }

@@ -112,12 +112,13 @@ func omitNetReset(t *testing.T, program string) {
 	}
 }
 
-// testPackages runs the tests of packages of internal/base.
-func (p platform) testPackages(t *testing.T, names ...string) {
+// testPackages runs the tests that match a pattern in packages below internal.
+func (p platform) testPackages(t *testing.T, pattern string, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		t.Run(name, func(t *testing.T) {
-			if out := mustRun(t, command(t.TempDir(), p.build(t, "test -c", "./internal/base/"+name), "-test.v")); !strings.Contains(out, "--- PASS") {
+		t.Run(filepath.Base(name), func(t *testing.T) {
+			out := mustRun(t, command(t.TempDir(), p.build(t, "test -c", "./internal/"+name), "-test.v", "-test.run="+pattern))
+			if !strings.Contains(out, "--- PASS") {
 				t.Errorf("no test has passed:\n%s", out)
 			}
 		})

@@ -24,7 +24,8 @@ func TestE2EWindows(t *testing.T) {
 	t.Run("advice", func(t *testing.T) { testAdvice(t, program) })
 	t.Run("open recordings", func(t *testing.T) { testOpenRecordings(t, program, hold) })
 	t.Run("open index", func(t *testing.T) { testOpenIndex(t, program, hold) })
-	p.testPackages(t, "diskspace", "errno", "osfile")
+	p.testPackages(t, ".", "base/diskspace", "base/errno", "base/osfile")
+	p.testPackages(t, "TestReplace|TestSizeLimit|TestDamage", "base/boltfile", "analytics/rollup")
 }
 
 var unixAdvice = regexp.MustCompile(`\b(export|ulimit|setcap|chown|chmod|timedatectl) |free -m|df -h|ss -l|ip (link|address)|meminfo|world-readable`)
