@@ -20,6 +20,13 @@ const (
 	idleTimeout = 90 * time.Second // before an unused connection is closed
 )
 
+// The unread responses of a connection must not fill its flow control window, which is 1 GiB in
+// net/http. That would stall all other requests to the node.
+const (
+	maxStreams     = 1000 // each proxied viewer event stream is a long-lived request
+	responseWindow = 1 << 20
+)
+
 // These headers identify the nodes where there are no certificates. They are removed
 // before a handler runs.
 const (
@@ -63,7 +70,7 @@ func (p *Port) newServer() *http.Server {
 		ErrorLog:          slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),
 		ConnState:         p.trackServerConn,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: 1000, // each proxied viewer event stream is a long-lived request
+			MaxConcurrentStreams: maxStreams,
 			SendPingTimeout:      pingAfter,
 			PingTimeout:          pingTimeout,
 			// A slowly read upload must not use up the connection's flow control
@@ -125,9 +132,9 @@ func (p *Port) serve(w http.ResponseWriter, r *http.Request) {
 // Transport returns a RoundTripper that sends requests for http://NODE/path to that
 // node over HTTP/2. It calls address for the node's HOST:PORT on every dial. Requests
 // and responses are neither buffered nor modified, except for HTTP/2's window of up to
-// 4 MiB. It is 64 KiB for a request that accepts text/event-stream.
+// 1 MiB. It is 64 KiB for a request that accepts text/event-stream.
 func (p *Port) Transport(address func(node string) (string, error)) http.RoundTripper {
-	return &transport{port: p, http: p.newTransport(address, 4<<20), streams: p.newTransport(address, eventstream.ProxyWindow)}
+	return &transport{port: p, http: p.newTransport(address, responseWindow), streams: p.newTransport(address, eventstream.ProxyWindow)}
 }
 
 // newTransport returns a transport that receives at most window bytes of a response that is not read.

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func at(p *link.Port) func(string) (string, error) {
@@ -197,4 +199,25 @@ func TestEventStreamsHaveSmallBuffers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A connection has up to 1,000 responses, and net/http gives it a window of 1 GiB.
+func TestUnreadResponsesCannotFillTheConnectionWindow(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		a, _ := listenOnNewHost(t, link.Plain("a"))
+		b, _ := listenOnNewHost(t, link.Plain("b"))
+		var written atomic.Int64
+		b.Handle(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			for chunk := make([]byte, 16<<10); ; written.Add(int64(len(chunk))) {
+				if _, err := w.Write(chunk); err != nil {
+					return
+				}
+			}
+		}))
+		post(t, a.Transport(at(b)), "http://b/file", nil)
+		time.Sleep(time.Second)
+		if got := written.Load(); got == 0 || got*1000 >= 1<<30 {
+			t.Errorf("got %d unread bytes, want less than a thousandth of 1 GiB", got)
+		}
+	})
 }

@@ -36,7 +36,7 @@ const (
 	maxHops = 2
 
 	// responseWindow is how many bytes of a response the transport buffers; see link.Port.Transport.
-	responseWindow = 4 << 20
+	responseWindow = 1 << 20
 )
 
 var errAborted = errors.New("noderpc: the proxied response was cut off")
