@@ -78,6 +78,9 @@ func (s *logStore) check(voter string, snapshot *raft.SnapshotMeta, multiNode bo
 	if multiNode && snapshot != nil && previous < snapshot.Index {
 		return s.DeleteRange(0, previous) // the snapshot came from another node and covers the whole log
 	}
+	if previous == 0 && snapshot == nil && s.has(clusterKey) && !s.has(commitKey) { // it was never a voter
+		return fmt.Errorf("%w: start this node with a cluster port", ErrCompany)
+	}
 	if previous == 0 {
 		return fmt.Errorf("%w: the log is empty", ErrDamaged)
 	}

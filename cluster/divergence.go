@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"net/http"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
@@ -68,16 +66,6 @@ func (n *Node) leaveDiverged(index uint64) {
 	}
 }
 
-// entryDigest identifies a log entry. The zero value means that there is none.
-type entryDigest struct {
-	Index, Term uint64
-	Sum         uint32
-}
-
-func digestOf(l *raft.Log) entryDigest {
-	return entryDigest{l.Index, l.Term, crc32.Checksum(l.Data, castagnoli)}
-}
-
 // lastCommitted returns the last command in the log that is known to be committed.
 func (s *logStore) lastCommitted() entryDigest {
 	var l raft.Log
@@ -103,44 +91,46 @@ func (n *Node) prepareHistoryCheck() error {
 	if n.unchecked.Index == 0 {
 		return nil
 	}
-	text, err := json.Marshal(n.unchecked)
+	return n.store.setUnchecked(n.unchecked)
+}
+
+// setUnchecked stores the entry for the next checkHistory, unless an earlier one is still unchecked.
+func (s *logStore) setUnchecked(entry entryDigest) error {
+	if s.has(uncheckedKey) {
+		return nil
+	}
+	text, err := json.Marshal(entry)
 	if err != nil {
 		return err
 	}
-	return n.store.putStable(uncheckedKey, text)
+	return s.putStable(uncheckedKey, text)
+}
+
+func (s *logStore) has(key []byte) bool {
+	value, _ := s.Get(key)
+	return len(value) > 0
 }
 
 // checkHistory compares the last entry that was committed before this node started with the
 // leader's. Raft compares only terms, which restored voters use a second time. The node must have registered.
 func (n *Node) checkHistory(ctx context.Context) error {
-	own, leaders := n.unchecked, entryDigest{}
-	var err error
-	if voter, changed := n.view.lead.get(); own.Index != 0 && voter != n.voter {
-		err = n.client.callLeader(ctx, voter, changed, "entry", fmt.Append(nil, own.Index), &leaders)
-	}
 	kept, _ := inspectState(filepath.Join(n.machine.dir, keptStateFile))
-	if index := max(own.Index, kept); n.Self().Incarnation <= index || leaders.Index != 0 && leaders != own {
+	if index := max(n.unchecked.Index, kept); n.Self().Incarnation <= index {
 		n.leaveDiverged(index)
 		return errDiverged
 	}
-	if err == nil && own.Index != 0 {
+	if n.unchecked.Index == 0 {
+		return nil
+	}
+	err := n.compareHistory(ctx, n.unchecked)
+	if errors.Is(err, errDiverged) {
+		return err
+	}
+	if err == nil {
 		err = n.store.putStable(uncheckedKey, nil)
 	}
 	if err != nil { // an older leader has no such endpoint
 		n.log.Debug("the next start will compare the log with the leader's again", "err", err)
 	}
 	return nil
-}
-
-// serveEntry returns the digest of the entry at an index.
-func (n *Node) serveEntry(_ *http.Request, body []byte) (any, error) {
-	var index uint64
-	if err := json.Unmarshal(body, &index); err != nil {
-		return nil, err
-	}
-	var l raft.Log
-	if index > n.raft.CommitIndex() || n.store.GetLog(index, &l) != nil {
-		return entryDigest{}, nil //nolint:nilerr // the entry was compacted into a snapshot
-	}
-	return digestOf(&l), nil
 }

@@ -114,22 +114,74 @@ func TestLastWriteIsKnownAfterARestart(t *testing.T) {
 }
 
 func TestFormerVoterAheadOfRestoredLeaderLeaves(t *testing.T) {
+	for _, laterWrites := range []int{0, 40} {
+		t.Run(fmt.Sprint(laterWrites, " later writes"), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				member, nodes := startFormerVoter(t)
+				leader := nodes[0]
+				older := leader.copyDir(t)
+				createRooms(t, leader.Node, 5, 20)
+				testwait.Eventually(t, "the rooms to arrive", func() bool { return len(member.Rooms("", 0)) == 20 })
+				member.stop(t)
+				leader.stop(t)
+				leader.dir = older
+				restartAll(t, nodes[:1], nodes)
+				createRooms(t, leader.Node, 100, 100+laterWrites)
+				wantDiverged(t, member, nodes)
+				member.stop(t)
+				if err := Recover(member.dir); err != nil {
+					t.Fatal(err)
+				}
+				if _, ok := open(t, member.dir).Room("room-019"); !ok {
+					t.Error("the node has lost the changes that only it had")
+				}
+			})
+		})
+	}
+}
+
+func TestRunningMemberAheadOfRestoredLeaderLeaves(t *testing.T) {
+	for _, laterWrites := range []int{0, 40} {
+		t.Run(fmt.Sprint(laterWrites, " later writes"), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				member, nodes := startFormerVoter(t)
+				leader := nodes[0]
+				older := leader.copyDir(t)
+				createRooms(t, leader.Node, 5, 20)
+				time.Sleep(2 * time.Second)
+				leader.stop(t)
+				leader.dir = older
+				restartAll(t, nodes[:1], nodes)
+				createRooms(t, leader.Node, 100, 100+laterWrites)
+				testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(member.Outdated(), errDiverged) })
+			})
+		})
+	}
+}
+
+// The restored voters use a term a second time, so raft appends their entries to the third's.
+func TestVoterThatWasCutOffDuringARestoreLeaves(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		member, nodes := startFormerVoter(t)
-		leader := nodes[0]
-		older := leader.copyDir(t)
-		createRooms(t, leader.Node, 5, 20)
-		testwait.Eventually(t, "the rooms to arrive", func() bool { return len(member.Rooms("", 0)) == 20 })
-		member.stop(t)
-		leader.stop(t)
-		leader.dir = older
-		restartAll(t, nodes[:1], nodes)
-		wantDiverged(t, member, nodes)
-		member.stop(t)
-		if err := Recover(member.dir); err != nil {
-			t.Fatal(err)
+		nodes, copies := startCluster(t, 3), map[*testNode]string{}
+		for _, s := range nodes {
+			s.stop(t)
+			copies[s] = s.copyDir(t)
 		}
-		wantRooms(t, open(t, member.dir), 20)
+		restartAll(t, nodes, nodes)
+		leader, others := leaderOf(t, nodes)
+		ahead, restored, term := others[0], []*testNode{leader, others[1]}, leader.Status().Term
+		createRooms(t, leader.Node, 0, 5)
+		time.Sleep(2 * time.Second)
+		ahead.layer.setIsolated(true)
+		for _, s := range restored {
+			s.stop(t)
+			s.dir = copies[s]
+			setTerm(t, s.dir, term-1)
+		}
+		restartAll(t, restored, nodes)
+		createRooms(t, leader.Node, 100, 140)
+		ahead.layer.setIsolated(false)
+		testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(ahead.Outdated(), errDiverged) })
 	})
 }
 

@@ -193,6 +193,7 @@ func (f *follower) step() error {
 			f.entries = nil
 		}
 		if behind := binary.BigEndian.Uint64(payload) < f.machine.applied.Load(); behind {
+			f.machine.progress.broadcast() // wakes watchHistory, because the source may have been restored
 			return errors.New("the feed source is behind this node")
 		}
 		leader := string(payload[8:])

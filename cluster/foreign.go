@@ -11,7 +11,8 @@ import (
 
 // foreignClusterAdvice tells an operator how to make one cluster of several. No node can tell
 // which has the data to keep, because each may have accepted writes.
-const foreignClusterAdvice = "keep one cluster: the original if it still has a leader, because a restored or recovered one lacks its later changes. " +
+const foreignClusterAdvice = "keep one cluster, usually the original, because a new, restored or recovered one lacks its changes. " +
+	"If its majority is lost for good, run sluice cluster recover on one of its voters. " +
 	"Stop the nodes of the others, move the folder registry out of their --data, and start them again"
 
 // warnOfForeignClusters warns once a minute while nodes in Config.Join belong to another

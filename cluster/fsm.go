@@ -46,6 +46,8 @@ type machine struct {
 	keys      atomic.Pointer[[]Key]
 	members   atomic.Pointer[[]Member] // sorted by name
 
+	lastCommand atomic.Pointer[entryDigest] // nil until one is applied from the log or a feed
+
 	failure  atomic.Pointer[error] // error of the last write, or nil
 	faults   notifier              // signalled when failure is set
 	stopping chan struct{}         // closed to stop waiting for the disk
@@ -219,12 +221,13 @@ func (m *machine) applyNew(logs []*raft.Log) []any {
 	}
 	out := make([]any, len(logs))
 	var t *txn
+	var last *raft.Log
 	err := m.updateWithRetry(func(tx *bbolt.Tx) error {
 		t = &txn{tx: tx, now: int64(getUint(tx, clockKey))}
 		for i, l := range logs {
 			t.index = l.Index
 			if l.Type == raft.LogCommand {
-				out[i] = t.apply(l)
+				out[i], last = t.apply(l), l
 			}
 		}
 		return errors.Join(t.err, putUint(tx, appliedKey, t.index), putUint(tx, clockKey, uint64(t.now)))
@@ -237,6 +240,9 @@ func (m *machine) applyNew(logs []*raft.Log) []any {
 	}
 	if t.listsChanged {
 		m.reloadLists()
+	}
+	if last != nil {
+		m.lastCommand.Store(new(digestOf(last)))
 	}
 	m.notify(t.changes)
 	m.applied.Store(t.index) // last, so that waiters see the new lists and onChange has run

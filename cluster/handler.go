@@ -43,7 +43,7 @@ func (n *Node) handler(rest http.Handler) http.Handler {
 	serve("write", n.serveWrite)
 	serve("beat", n.liveness.serveHeartbeat)
 	serve("index", n.serveIndex)
-	serve("entry", n.serveEntry)
+	serve("history", n.serveHistory)
 	mux.HandleFunc("GET "+feedPath, n.serveFeed)
 	return mux
 }

@@ -6,26 +6,31 @@ import (
 	"path/filepath"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
 // keptStateFile holds the state of a node whose log has stopped: a former voter, or one whose log
 // could not be written. If the voters are lost, it may be the only current copy of the registry.
-// Only Recover and BackupDir read it, and the node deletes it once it has caught up again.
+// Only Recover and BackupDir read it, and the node deletes it once its log has passed it.
 const keptStateFile = "kept.db"
 
 // keepNewerState renames a state file in dir to keptStateFile if it is ahead of the log and of
-// that file. No state file may be open. A node that was never a voter keeps nothing.
+// that file. No state file may be open.
 func keepNewerState(dir string, store *logStore) error {
 	last, err := store.LastIndex()
-	if err != nil || last == 0 {
+	if err != nil {
 		return err
+	}
+	if store.has(divergedKey) && store.has(uncheckedKey) { // the node left at its start, so the state is the other side's
+		return nil
 	}
 	paths, err := filepath.Glob(filepath.Join(dir, "fsm-*"))
 	kept := filepath.Join(dir, keptStateFile)
 	for _, path := range paths {
 		keptIndex, _ := inspectState(kept)
 		if index, size := inspectState(path); index > max(last, keptIndex) {
-			err = errors.Join(err, trimAndSync(path, size), os.Rename(path, kept))
+			err = errors.Join(err, trimAndSync(path, size), osfile.Rename(path, kept))
 		}
 	}
 	return err
@@ -68,7 +73,20 @@ func (n *Node) closeState() error {
 	if err := n.machine.current.db.Close(); err != nil {
 		return err
 	}
+	if !n.diverged.Load() && n.store.lastWriteErr() == nil {
+		_ = n.store.setUnchecked(n.lastApplied()) // otherwise the next start compares only the log
+	}
 	return keepNewerState(n.machine.dir, n.store)
+}
+
+// removeOutdatedState deletes keptStateFile if the log has passed it. The running state is no
+// substitute, because it is never synced.
+func (n *Node) removeOutdatedState() error {
+	path := filepath.Join(n.machine.dir, keptStateFile)
+	if kept, _ := inspectState(path); kept > n.store.committed() {
+		return nil
+	}
+	return removeIfExists(path)
 }
 
 // adoptKeptState installs keptStateFile if it exists and is newer than the state.

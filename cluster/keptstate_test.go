@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -61,7 +62,7 @@ func TestRecoverOnFormerVoter(t *testing.T) {
 	}
 }
 
-func TestKeptStateIsDeletedAfterCatchingUp(t *testing.T) {
+func TestKeptStateStaysUntilTheLogHasPassedIt(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		member, nodes := startFormerVoter(t)
 		kept := filepath.Join(member.dir, keptStateFile)
@@ -73,8 +74,34 @@ func TestKeptStateIsDeletedAfterCatchingUp(t *testing.T) {
 			t.Errorf("the file takes %d bytes, want it to hold no reserve", got)
 		}
 		restartAll(t, nodes[1:], nodes)
+		if _, err := os.Stat(kept); err != nil {
+			t.Errorf("got %v, want the only copy that survives a power failure", err)
+		}
+		restartAll(t, []*testNode{newTestNode(t, 4)}, nodes)
+		testwait.Eventually(t, "the node to vote again", func() bool { return member.view.isVoter() && member.raft.LastIndex() > member.Self().Incarnation })
+		member.stop(t)
+		restartAll(t, nodes[1:], nodes)
 		if _, err := os.Stat(kept); !os.IsNotExist(err) {
 			t.Errorf("got %v, want no file", err)
+		}
+	})
+}
+
+func TestRecoverOnKilledNodeThatNeverVoted(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := startCluster(t, 1)
+		member := newTestNode(t, 2)
+		restartAll(t, []*testNode{member}, nodes)
+		createRooms(t, member.Node, 0, 5)
+		dir := member.copyDir(t)
+		if err := Recover(dir); err != nil {
+			t.Fatal(err)
+		}
+		wantRooms(t, open(t, dir), 5)
+
+		member.stop(t)
+		if _, err := Open(t.Context(), Config{Dir: member.dir, Node: member.name}); !errors.Is(err, ErrCompany) {
+			t.Errorf("without a cluster port: got %v, want ErrCompany", err)
 		}
 	})
 }

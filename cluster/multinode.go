@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"net/http"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -100,10 +99,11 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	if err := n.machine.waitApplied(ctx, n.Self().Incarnation); err != nil {
 		return err
 	}
-	if err := removeIfExists(filepath.Join(n.machine.dir, keptStateFile)); err != nil {
+	if err := n.removeOutdatedState(); err != nil {
 		n.log.Warn("an outdated copy of the registry could not be deleted", "err", err)
 	}
 	close(n.ready)
+	n.running.Go(func() { n.watchHistory(ctx) })
 	return nil
 }
 

@@ -153,6 +153,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	if cfg.Port != nil {
 		cfg.OnChange = n.trackMembers(cfg.OnChange)
+	}
+	if last, _ := n.store.LastIndex(); cfg.Port != nil && last > 0 { // a node that was never a voter keeps nothing
 		if err := keepNewerState(cfg.Dir, n.store); err != nil {
 			return nil, err
 		}

@@ -17,6 +17,8 @@ import (
 // this node's knowledge. Recovery advances epochs and revisions by this much.
 const lostEntries = 1000
 
+var errNeverVoted = fmt.Errorf("%w: this node was never a voter and has no stored state", ErrNotFound)
+
 // Recover turns the registry in dir into a new single-node cluster after a majority of
 // the voters was permanently lost. Committed writes that this node never received are
 // lost. No node may be running in dir. The cluster gets a new ID, so former members are
@@ -24,7 +26,8 @@ const lostEntries = 1000
 func Recover(dir string) error {
 	err := rebuildCluster(dir, func(n *Node, store *snapshots) (recoveryBase, error) {
 		base, err := n.loadStored(store)
-		if err == nil {
+		kept, _ := inspectState(filepath.Join(dir, keptStateFile))
+		if err == nil || errors.Is(err, errNeverVoted) && kept > 0 {
 			err = n.machine.adoptKeptState(dir)
 		}
 		base.last = max(base.last, n.machine.applied.Load())
@@ -128,7 +131,7 @@ func (n *Node) replayAll(newest *raft.SnapshotMeta) (last, term uint64, err erro
 		}
 	}
 	if last == 0 {
-		return 0, 0, fmt.Errorf("%w: this node was never a voter and has no stored state", ErrNotFound)
+		return 0, 0, errNeverVoted
 	}
 	return last, term, nil
 }
