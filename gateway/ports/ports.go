@@ -34,6 +34,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/base/pending"
+	"github.com/sluicemedia/sluice/internal/base/resource"
 )
 
 // Protocol identifies the application protocol of a connection.
@@ -182,3 +183,7 @@ func (s *Ports) Stats() Stats {
 	}
 	return stats
 }
+
+// connectionLimit leaves a quarter of the process's file descriptors for the
+// registry, recordings, their downloads and connections between nodes.
+func connectionLimit() int { return resource.FileLimit() / 4 * 3 }

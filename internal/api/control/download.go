@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"io"
 	"mime"
 	"net/http"
 	"strconv"
@@ -52,8 +53,21 @@ func sendFile(w http.ResponseWriter, r *api.Request, f *recording.File, err erro
 	h.Set("Content-Disposition", mime.FormatMediaType(disposition, map[string]string{"filename": f.Name}))
 	h.Set("ETag", `"`+f.Tag+`"`)
 	h.Set("Cache-Control", "private, no-cache") // the recording may be deleted
-	if err = api.ServeContent(httpx.Stream(w), r, f.Ended, f); err != nil {
+	if err = api.ServeContent(httpx.Stream(w), r, f.Ended, cancelableFile{f, r.Context().Err}); err != nil {
 		h.Del("Content-Disposition")
 	}
 	return err
+}
+
+// cancelableFile ends an evicted download whose client keeps reading, and so extends its write deadline.
+type cancelableFile struct {
+	io.ReadSeeker
+	canceled func() error
+}
+
+func (f cancelableFile) Read(b []byte) (int, error) {
+	if err := f.canceled(); err != nil {
+		return 0, err
+	}
+	return f.ReadSeeker.Read(b)
 }

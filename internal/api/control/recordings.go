@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/base/resource"
 	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -33,16 +34,17 @@ type Recordings struct {
 // Routes returns the routes of recordings.
 func (h *Recordings) Routes() []api.Route {
 	const inRoom, byID = "/v1/rooms/:room/recordings", "/v1/recordings/:recording"
+	downloads := newDownloadLimiter(resource.FileLimit() / 8) // half of what connections leave
 	return []api.Route{
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
 		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
 		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.CurrentOrOperator, DeletesVideo: true},
 		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop), Consistency: api.PreferCurrent},
-		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
-		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
-		{Method: "GET", Path: byID + "/thumbnails/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveThumbnail)},
-		{Method: "GET", Path: byID + "/composite", Auth: recorderOrSignedComposite, Handler: h.withRecording(serveComposite)},
+		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: h.withRecording(downloads.limit(serveFile))},
+		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: h.withRecording(downloads.limit(serveFile))},
+		{Method: "GET", Path: byID + "/thumbnails/:part", Auth: recorderOrSigned, Handler: h.withRecording(downloads.limit(serveThumbnail))},
+		{Method: "GET", Path: byID + "/composite", Auth: recorderOrSignedComposite, Handler: h.withRecording(downloads.limit(serveComposite))},
 		{Method: "POST", Path: byID + "/composite", Auth: api.InSomeRoom(auth.Record), Handler: h.withRecording(h.compose), Accepts: api.JSON, Consistency: api.Local},
 	}
 }
@@ -129,7 +131,7 @@ type partView struct {
 // left unsigned, so that an operator can still see what to delete.
 func (h *Recordings) viewer(r *api.Request) func(recording.Manifest) recordingView {
 	ctx := r.Context()
-	var signErr error
+	signErr := h.Locate.Node.CheckRegistry() // an outdated node refuses signed URLs
 	return func(m recording.Manifest) recordingView {
 		view := recordingView{Manifest: m, Parts: []partView{}}
 		sign := func(part int) (query string) {
