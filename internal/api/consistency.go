@@ -113,10 +113,11 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 func (r *Request) hasStaticKey() bool { return r.Caller.Static && !r.Caller.Joined }
 
 // checkRegistry refuses the control API, offers and HLS while the registry may lack revocations, or
-// that a room has become private. Running sessions continue. A static key keeps the control API, so
-// that an operator can repair the cluster and fetch recordings: the node's own key file vouches for it.
+// that a room has become private. Running sessions continue. A static key for all rooms keeps the control
+// API, so that an operator can repair the cluster and fetch recordings: the node's own key file vouches for it.
 func (s *Server) checkRegistry(r *Request, route *Route) error {
-	guarded := strings.HasPrefix(route.Path, "/v1/") && !r.hasStaticKey() || route.Opens != "" || isHLS(route.Path)
+	isOperator := r.hasStaticKey() && (r.Caller.AllowsEverywhere(auth.Admin) || r.Caller.AllowsEverywhere(auth.Record))
+	guarded := strings.HasPrefix(route.Path, "/v1/") && !isOperator || route.Opens != "" || isHLS(route.Path)
 	if !guarded || r.Method == http.MethodOptions || s.cfg.Node == nil || !s.cfg.Access.Enabled() {
 		return nil
 	}

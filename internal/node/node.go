@@ -188,7 +188,7 @@ func (n *Node) Started() bool {
 // the other nodes enforce. A node that is cut off from them cannot know that.
 func (n *Node) CheckRegistry() error {
 	if n.Registry.Outdated() != nil {
-		return problem.Newf("registry-unavailable", "This node's registry no longer follows the cluster. Use another node. This node's log has the cause.")
+		return problem.Newf("registry-unavailable", "The registry of node %s no longer follows the cluster, and its log has the cause. Use another node, and drain this one if it has rooms.", n.ID)
 	}
 	if !n.Started() {
 		return problem.New("starting")

@@ -102,6 +102,9 @@ func (e *Endpoints) options(w http.ResponseWriter, r *api.Request) error {
 	if e.Access.Enabled() || e.Access.HasWaitingRoom(r.Room()) {
 		_, err = e.Access.Offer(r.Context(), r.Credentials, r.Room(), targetOf(r).Action)
 	}
+	if err == nil && e.Access.Enabled() {
+		err = e.Node.CheckRegistry()
+	}
 	if err == nil {
 		e.ICEServers.AddLinks(r.Context(), w.Header(), iceserver.RandomUser())
 	} else if t, _ := api.ProblemOf(err); t.Status == http.StatusUnauthorized && t.Name != "unauthorized" {

@@ -200,6 +200,9 @@ func (s *Sessions) refresh(w http.ResponseWriter, r *api.Request) error {
 	if err := s.Access.Authorize(caller, info.Labels.Room, grantOf(info.Role)); err != nil {
 		return err
 	}
+	if err := s.Node.CheckRegistry(); err != nil && s.Access.Enabled() { // the token may be revoked
+		return err
+	}
 	if err := s.Access.Sessions.Refresh(info.ID, info.Labels.Room, caller); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package drain
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,7 +50,11 @@ func (r *run) moveRooms(ctx context.Context) (allMoved bool) {
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			if _, err := r.Owner.Move(ctx, owner, candidates[i%len(candidates)]); err != nil {
+			target := candidates[i%len(candidates)]
+			if _, err := r.Owner.Move(ctx, owner, target); err != nil {
+				if errors.Is(err, cluster.ErrNoLeader) && r.Node.Registry.Outdated() != nil {
+					r.unconfirmed.LoadOrStore(owner.Room, target.Node)
+				}
 				failed.Store(true)
 				if ctx.Err() == nil {
 					r.Log.Warn("a room could not be moved yet", "room", owner.Room, "err", err)
@@ -59,6 +64,17 @@ func (r *run) moveRooms(ctx context.Context) (allMoved bool) {
 	}
 	wg.Wait()
 	return !failed.Load()
+}
+
+// newOwner returns the node to which a room has moved. A node that cannot store the cluster's changes
+// never sees the result of a move, so it assumes that the move has succeeded.
+func (r *run) newOwner(room string) (node string, moved bool) {
+	if owner, moved := r.Node.RemoteOwner(room); moved {
+		return owner, true
+	}
+	target, _ := r.unconfirmed.Load(room)
+	node, moved = target.(string)
+	return node, moved
 }
 
 // roomsToMove returns this node's rooms, and the ownerless rooms with sessions here.

@@ -27,6 +27,7 @@ type run struct {
 	done         chan struct{}
 	sessionEnded chan struct{} // capacity 1
 	status       atomic.Pointer[Status]
+	unconfirmed  sync.Map // the target node of each room whose move this node could not store
 
 	// Only the goroutine of loop uses the fields below.
 

@@ -36,7 +36,7 @@ func (r *run) moveSessions(now time.Time, allMoved bool) int {
 	status := Status{Phase: Leaving, Sessions: len(sessions) + forwarded, PlainPublishers: forwarded}
 	for _, s := range sessions {
 		info := s.Info()
-		owner, moved := r.Node.RemoteOwner(info.Labels.Room)
+		owner, moved := r.newOwner(info.Labels.Room)
 		last, tried := r.notified[info.ID]
 		if moved && notifyQuota > 0 && (!tried || !last.IsZero() && now.Sub(last) >= reminderInterval) {
 			notifyQuota--

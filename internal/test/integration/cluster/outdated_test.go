@@ -1,12 +1,18 @@
 package cluster_test
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -24,6 +30,7 @@ func TestStartingNodeAdmitsNoRevokedToken(t *testing.T) {
 		alone.Call("starting", "GET", "/v1/cluster/snapshot", token, "")
 		alone.Call("starting", "GET", "/v1/rooms", token, "")
 		alone.Call("starting", "POST", "/v1/nodes/n1/drain", token, "")
+		alone.Call("starting", "GET", "/v1/me", "publish-key", "")
 		alone.Call("", "GET", "/v1/cluster/snapshot", "all-admin-key", "")
 
 		c.start(1)
@@ -68,5 +75,59 @@ func TestSnapshotAndDeletionNeedAQuorum(t *testing.T) {
 		cutOff.Call("registry-unavailable", "GET", "/v1/cluster/snapshot", token, "")
 		cutOff.Call("registry-unavailable", "DELETE", "/v1/recordings/"+strings.Repeat("a", 26), token, "")
 		cutOff.Call("", "GET", "/v1/cluster/snapshot", "all-admin-key", "")
+	})
+}
+
+// startWithSmallDisk starts three nodes. It returns the last, and a function that fills its disk
+// and returns when it has missed changes.
+func startWithSmallDisk(t *testing.T, options ...func(*gateway.Config)) (_ fixture.Node, fill func()) {
+	t.Helper()
+	dir := testenv.SmallDisk(t, "24m")
+	c := startBalancedCluster(t, 3, append(options, func(cfg *gateway.Config) {
+		if cfg.Node == "n3" {
+			cfg.Data = filepath.Join(dir, "data")
+		}
+	})...)
+	return c.nodes[2], func() {
+		filler := filepath.Join(dir, "filler")
+		if os.WriteFile(filler, make([]byte, 24<<20), 0o600) == nil {
+			t.Fatal("the disk is not full")
+		}
+		t.Cleanup(func() { _ = os.Remove(filler) })
+		count := 0
+		testwait.Eventually(t, "the node is outdated", func() bool {
+			count++
+			room := cluster.Room{Name: fmt.Sprint("large", count), PasswordHash: strings.Repeat("x", 100<<10)}
+			_, _ = c.nodes[0].Registry().CreateRoom(t.Context(), cluster.Request{}, room) // it fails while the leader changes
+			return c.nodes[2].Registry().Outdated() != nil
+		})
+	}
+}
+
+func TestOutdatedNodeExtendsNoAccess(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n, fill := startWithSmallDisk(t, fixture.WithKeys(t), func(cfg *gateway.Config) {
+			cfg.ICEServersFile = filepath.Join(t.TempDir(), "servers")
+			fixture.WriteFile(t, cfg.ICEServersFile, "turn:127.0.0.1:3478 secret=0123456789abcdef")
+		})
+		room, token := fixture.Room{T: t, Node: n}, fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish, auth.Subscribe))
+		session := "/s/" + filepath.Base(room.Offer("", "/whip/demo", token))
+		room.Call("", "POST", session+"/refresh", token, "")
+		room.WantICEServers(token, true)
+		fill()
+		room.Call("registry-unavailable", "POST", session+"/refresh", token, "")
+		room.WantICEServers(token, false)
+	})
+}
+
+func TestOutdatedNodeDrainsBeforeTheDeadline(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n, fill := startWithSmallDisk(t, func(cfg *gateway.Config) { cfg.URL = cfg.NodeURL })
+		startEncoder(t, n)
+		fill()
+		n.Do(t, "POST", "/v1/nodes/self/drain", fixture.AsJSON, `{"publishers":"kick","deadline":"1h"}`)
+		testwait.Eventually(t, "the node is drained", func() bool { return drainStatusOf(t, n).Phase == "drained" })
 	})
 }
