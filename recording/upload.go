@@ -154,6 +154,15 @@ func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) err
 	case m.State != Stored && (m.State != Uploading || a.cfg.Store == nil):
 		return nil
 	}
+	if m.State == Uploading {
+		stored, err := a.readStoredState(ctx, m)
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrStore, err)
+		}
+		if stored.conflictsWith(m) { // the objects are those of another recording
+			return nil
+		}
+	}
 	// Another node may have added a composite that m does not list.
 	if err := a.deleteStoredComposite(ctx, dir, m); err != nil {
 		return err

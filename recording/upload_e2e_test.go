@@ -51,6 +51,26 @@ func TestE2EOlderDiskReplacesNoStoredRecording(t *testing.T) {
 	}
 }
 
+func TestE2EDeletingAnOlderCopyKeepsTheStoredRecording(t *testing.T) {
+	runBackup(t, func(b backupFixture, n *node) {
+		id := b.recordAudio(26*second, n)
+		b.until(9 * second)
+		disk := n.snapshot()
+		b.until(26 * second)
+		b.must(errOf(n.Stop(b.Context(), id)))
+		b.after(second)
+		part := n.info(id).Parts[0].File
+		b.kill(n)
+
+		b.s3.Fail(simstore.Any)
+		n = b.node("n1", withDir(disk))
+		b.after(time.Minute)
+		b.s3.Fail(nil)
+		b.must(n.Delete(b.Context(), id))
+		b.must(errOf(recording.Verify(filepath.Join(b.s3.Dir, room, id, part), "")))
+	})
+}
+
 func TestE2EDamagedCopyReplacesNoStoredPart(t *testing.T) {
 	runBackup(t, func(b backupFixture, n *node) {
 		id := b.recordAudio(5*second, n)
