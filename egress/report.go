@@ -54,6 +54,10 @@ func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 		ssrcs = append(ssrcs, r.s.ssrc)
 		r.from.times.clock = r.clock // or the next binding would take the drift for elapsed time
 	}
+	// GStreamer synchronizes only by a datagram's first report, so the streams take turns.
+	turn := int(v.reports) % len(due)
+	due[0], due[turn] = due[turn], due[0]
+	v.reports++
 	// Put the SDES after the first sender report and before the others (RFC 3550
 	// section 6.1, RFC 8108 section 5.3.1). Some receivers allow only receiver reports
 	// between the first packet and the CNAME.

@@ -2,6 +2,7 @@ package egress
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,6 +82,9 @@ func TestReportsShareDatagram(t *testing.T) {
 			if len(got) != 2 {
 				t.Fatalf("got %d datagrams of two times two reports, want 2", len(got))
 			}
+			if slices.Equal(got[0].rtcp[0].DestinationSSRC(), got[1].rtcp[0].DestinationSSRC()) {
+				t.Error("got the same stream first in both datagrams, want the streams to take turns")
+			}
 			for _, r := range got {
 				if err := rtcp.CompoundPacket(r.rtcp).Validate(); err != nil {
 					t.Errorf("got %v: %v", r.rtcp, err)
@@ -88,6 +92,9 @@ func TestReportsShareDatagram(t *testing.T) {
 				name := []rtcp.SourceDescriptionItem{{Type: rtcp.SDESCNAME, Text: "gateway"}}
 				a, ok := r.rtcp[0].(*rtcp.SenderReport)
 				b, both := r.rtcp[2].(*rtcp.SenderReport)
+				if ok && a.SSRC == videoSSRC {
+					a, b = b, a
+				}
 				if !ok || !both || a.SSRC != audioSSRC || b.SSRC != videoSSRC || a.PacketCount != 1 || b.PacketCount != 41 || b.OctetCount != 41_000 {
 					t.Errorf("got reports %v and %v", r.rtcp[0], r.rtcp[2])
 				}

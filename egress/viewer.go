@@ -50,6 +50,7 @@ type Viewer struct {
 	stopped bool               // permanently
 	repair  repairBudget       // limits retransmissions
 	twcc    uint16             // next transport-wide sequence number
+	reports uint16             // periodic reports so far
 	link    *link              // nil without Adapt
 	stats   ViewerStats        // except Lost, which Stats takes from the streams
 	start   time.Time          // time of Start
