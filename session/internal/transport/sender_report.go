@@ -10,6 +10,10 @@ import (
 // precedes. Beyond that, the stream's clock may not have been running yet.
 const maxReportLead = time.Second
 
+// maxEncoderDelay is how long before a report its stream's first frame may have been captured. The
+// lookahead of x264 holds back 40 frames by default.
+const maxEncoderDelay = 10 * time.Second
+
 // senderReport ties an RTP timestamp to the publisher's time (RFC 3550 section 6.4.1).
 type senderReport struct {
 	ntp       uint64
@@ -17,10 +21,10 @@ type senderReport struct {
 	arrived   time.Time // zero if there is no report
 }
 
-// isNear reports whether r is within maxReportLead of a packet that has just arrived, by both clocks.
+// isNear reports whether r belongs to a packet that has just arrived, by both clocks.
 func (r senderReport) isNear(timestamp, rate uint32) bool {
 	lead := time.Duration(int32(timestamp-r.timestamp)) * time.Second / time.Duration(max(rate, 1))
-	return max(lead.Abs(), time.Since(r.arrived)) <= maxReportLead
+	return lead >= -maxEncoderDelay && max(lead, time.Since(r.arrived)) <= maxReportLead
 }
 
 func (r senderReport) deliver(t *IncomingTrack) {

@@ -16,6 +16,7 @@ func TestReportBeforeFirstPacket(t *testing.T) {
 		want            bool
 	}{
 		"recent":        {ssrc: 1, timestamp: 1<<32 - 900, age: 10 * time.Millisecond, want: true},
+		"lookahead":     {ssrc: 1, timestamp: 3 * 90000, want: true},
 		"old":           {ssrc: 1, age: 2 * maxReportLead},
 		"another clock": {ssrc: 1, timestamp: 1 << 30},
 		"another SSRC":  {ssrc: 2},
