@@ -24,7 +24,7 @@ var (
 	errVideoCodec    = errors.New("the video is not H264, and transcoding is off or has produced no rendition yet")
 	errBFrames       = errors.New("the video has B-frames, and transcoding is off or has produced no rendition yet")
 	errRareKeyframes = errors.New("keyframes are more than 4 s apart, which platforms may refuse; set the encoder to 2 s")
-	errAudioCodec    = errors.New("ffmpeg does not convert the audio to AAC, or WHIP cannot carry its codec")
+	errAudioCodec    = errors.New("ffmpeg is missing, fails or lacks the CPU time to convert the audio to AAC, or WHIP cannot carry its codec")
 )
 
 // CauseOf returns the API's name for an error of Push, or "" if nothing has failed.
