@@ -37,8 +37,9 @@ type discovery struct {
 	hasJoined   func() bool     // whether this process has registered
 
 	bootstrapState *bootstrapState
-	inJoinList     atomic.Bool // Config.Join includes this node
-	mu             sync.Mutex  // guards the maps of logged problems; see checkCompatible
+	inJoinList     atomic.Bool            // Config.Join includes this node
+	foreignAddress atomic.Pointer[string] // of the last node of another cluster that greeted this one
+	mu             sync.Mutex             // guards the maps of logged problems; see checkCompatible
 }
 
 const (
@@ -198,6 +199,8 @@ func (d *discovery) serveGreeting(c net.Conn) {
 	}
 	if remote.Waiting || remote.Cluster != "" && remote.Cluster == local.Cluster {
 		d.view.addressBook.add(remote)
+	} else if remote.Cluster != "" && local.Cluster != "" {
+		d.foreignAddress.Store(&remote.Address)
 	}
 	if err := json.NewEncoder(c).Encode(local); err != nil {
 		d.log.Debug("failed to respond to a greeting", "err", err)

@@ -15,8 +15,8 @@ const foreignClusterAdvice = "keep one cluster, usually the original, because a 
 	"If its majority is lost for good, run sluice cluster recover on one of its voters. " +
 	"Stop the nodes of the others, move the folder registry out of their --data, and start them again"
 
-// warnOfForeignClusters warns once a minute while nodes in Config.Join belong to another
-// cluster. It returns when ctx is done.
+// warnOfForeignClusters warns once a minute while nodes in Config.Join, or nodes that have this one in
+// theirs, belong to another cluster. It returns when ctx is done.
 func (d *discovery) warnOfForeignClusters(ctx context.Context) {
 	for delay := d.warnAfter; retry.Sleep(ctx, delay) == nil; delay = warnRepeatFactor * d.warnAfter {
 		local := d.greeting()
@@ -24,9 +24,13 @@ func (d *discovery) warnOfForeignClusters(ctx context.Context) {
 			continue // discoverCluster warns
 		}
 		addresses, _ := d.joinAddresses(ctx) // a name without an address has no cluster
-		foreign := slices.DeleteFunc(d.probe(ctx, sampleAddresses(addresses, maxGreetedMembers)), func(g greeting) bool { return g.Cluster == local.Cluster })
+		addresses = sampleAddresses(addresses, maxGreetedMembers)
+		if address := d.foreignAddress.Swap(nil); address != nil {
+			addresses = append(addresses, *address)
+		}
+		foreign := slices.DeleteFunc(d.probe(ctx, addresses), func(g greeting) bool { return g.Cluster == local.Cluster })
 		if others := describeClusters(foreign); len(others) > 0 {
-			d.log.Warn("nodes in --join belong to another cluster", "this", describeClusters([]greeting{local})[0],
+			d.log.Warn("--join connects this node with another cluster", "this", describeClusters([]greeting{local})[0],
 				"other", strings.Join(others, "; "), "do", foreignClusterAdvice)
 		}
 	}

@@ -51,3 +51,22 @@ func TestSoleVoterWarnsOfForeignCluster(t *testing.T) {
 		}
 	})
 }
+
+// The first node has lost its disk, and its Config.Join does not name the survivor.
+func TestNewClusterWarnsOfSurvivors(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes, survivor := startCluster(t, 1), newTestNode(t, 2)
+		restartAll(t, []*testNode{survivor}, nodes)
+		nodes[0].stop(t)
+		nodes[0].dir = t.TempDir()
+		var text logBuffer
+		nodes[0].start(t, joining(nodes, 1), text.capture)
+		time.Sleep(2 * warnAfter)
+		if got := text.String(); !strings.Contains(got, survivor.address) || !strings.Contains(got, "sluice cluster recover") {
+			t.Errorf("got the log %q, want a warning that names the survivor and the recovery", got)
+		}
+		if err := survivor.Outdated(); err != nil {
+			t.Errorf("got %v, want the survivor to ignore the other cluster's history", err)
+		}
+	})
+}
