@@ -91,7 +91,7 @@ func (s storedState) remaining(dir string, m *Manifest) ([]object, error) {
 }
 
 // keepSeparately gives a recording a new ID, under which it is then uploaded.
-func (a *Archive) keepSeparately(e *entry) error {
+func (a *Archive) keepSeparately(e *entry, stored storedState) error {
 	r := a.table.recordOf(e)
 	r.Recovers, r.Series, r.Error, r.Unannounced = r.backupID(), r.SeriesID(), "", true
 	r.separate(newID())
@@ -104,6 +104,9 @@ func (a *Archive) keepSeparately(e *entry) error {
 	a.table.change(func() { a.table.insert(own) })
 	defer a.table.release(own)
 	a.table.forget(e)
+	if stored.manifest != nil { // scans have skipped it, because its ID was a local one
+		a.catalog.put(catalogItem{id: r.FormerID, room: r.Room, started: r.Started})
+	}
 	a.cfg.OnChange(a.table.updateOrWarn(own, func() {}).Manifest)
 	return nil
 }

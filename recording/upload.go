@@ -67,7 +67,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 			return err
 		}
 		if stored.conflictsWith(&r.Manifest) {
-			return a.keepSeparately(e)
+			return a.keepSeparately(e, stored)
 		}
 		if objects, err = stored.remaining(e.dir, &r.Manifest); err != nil {
 			return err

@@ -20,14 +20,8 @@ func TestE2EOlderDiskReplacesNoStoredRecording(t *testing.T) {
 	for name, hasManifest := range map[string]bool{"stored": true, "upload interrupted": false} {
 		t.Run(name, func(t *testing.T) {
 			runBackup(t, func(b backupFixture, n *node) {
-				id := b.recordAudio(26*second, n)
-				b.until(9 * second)
-				disk := n.snapshot()
-				b.until(26 * second)
-				b.must(errOf(n.Stop(b.Context(), id)))
-				b.after(second)
-				whole := n.info(id)
-				b.kill(n)
+				whole, disk := b.storeAndKill(n)
+				id := whole.ID
 				if !hasManifest {
 					b.must(os.Remove(filepath.Join(b.s3.Dir, room, id, "recording.json")))
 				}
@@ -51,17 +45,34 @@ func TestE2EOlderDiskReplacesNoStoredRecording(t *testing.T) {
 	}
 }
 
+// storeAndKill stores a recording, and returns it with a copy of the node's disk from before its end.
+func (b backupFixture) storeAndKill(n *node) (whole recording.Manifest, disk string) {
+	id := b.recordAudio(26*second, n)
+	b.until(9 * second)
+	disk = n.snapshot()
+	b.until(26 * second)
+	b.must(errOf(n.Stop(b.Context(), id)))
+	b.after(second)
+	whole = n.info(id)
+	b.kill(n)
+	return whole, disk
+}
+
+func TestE2EOlderCopyHidesNoStoredRecording(t *testing.T) {
+	runBackup(t, func(b backupFixture, n *node) {
+		whole, disk := b.storeAndKill(n)
+		n = b.node("n1", withDir(disk))
+		b.after(10 * second)
+		if page, err := n.Catalog().Page(b.Context(), room, "", 10, nil); err != nil || len(page) != 1 || page[0].Duration != whole.Duration {
+			b.Errorf("got %+v and %v, want the recording of %d ms", page, err, whole.Duration)
+		}
+	})
+}
+
 func TestE2EDeletingAnOlderCopyKeepsTheStoredRecording(t *testing.T) {
 	runBackup(t, func(b backupFixture, n *node) {
-		id := b.recordAudio(26*second, n)
-		b.until(9 * second)
-		disk := n.snapshot()
-		b.until(26 * second)
-		b.must(errOf(n.Stop(b.Context(), id)))
-		b.after(second)
-		part := n.info(id).Parts[0].File
-		b.kill(n)
-
+		whole, disk := b.storeAndKill(n)
+		id, part := whole.ID, whole.Parts[0].File
 		b.s3.Fail(simstore.Any)
 		n = b.node("n1", withDir(disk))
 		b.after(time.Minute)
