@@ -49,11 +49,10 @@ func pullDevice(t *testing.T, video string, audio int, quirks ...camera.Quirk) f
 	return n
 }
 
+// Each case converts audio three times and transcodes video in real time, so none runs in parallel.
 func TestE2ECameraQuirks(t *testing.T) {
-	t.Parallel()
 	for seed := range cameraAudio {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
 			// These make the times depend on the arrivals, so package rtsp checks them in virtual time.
 			quirks := slices.DeleteFunc(camera.Combine(uint64(seed)), func(q camera.Quirk) bool {
 				return q == camera.NoReports || q == camera.SlowVideoClock || q == camera.FastVideoClock
