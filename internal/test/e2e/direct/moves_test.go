@@ -4,6 +4,7 @@ package direct_test
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -37,7 +38,8 @@ func watchMoves(t *testing.T, guests []*harness.Guest) (check func()) {
 func addPageless(c *harness.DirectCall, key string) (leave func()) {
 	c.T.Helper()
 	query := "?participant_key=" + strings.Repeat(key, 32)
-	stream, err := c.Client.Get(c.Node.URL + "/v1/rooms/duo/events" + query)
+	untimed := http.Client{Transport: c.Client.Transport} // a timeout would end the stream
+	stream, err := untimed.Get(c.Node.URL + "/v1/rooms/duo/events" + query)
 	if err != nil {
 		c.T.Fatal(err)
 	}

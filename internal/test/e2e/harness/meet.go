@@ -86,7 +86,8 @@ func (g *Guest) WatchSwaps(of string) func() []Swap {
 			const covers = [...tile.querySelectorAll('.cover')].filter((cover) => cover.srcObject === stream && cover.style.opacity !== '0');
 			swaps.push({
 				oldIsLive: this.srcObject?.getVideoTracks()[0]?.readyState === 'live',
-				newHasFrame: covers.some((cover) => cover.readyState >= cover.HAVE_CURRENT_DATA && cover.videoWidth > 0),
+				// Chromium may present the first frame before it updates readyState.
+				newHasFrame: covers.some((cover) => cover.getVideoPlaybackQuality().totalVideoFrames > 0 && cover.videoWidth > 0),
 				detail: JSON.stringify([...tile.querySelectorAll('video')].map(({className, readyState, videoWidth}) => ({className, readyState, videoWidth}))) + new Error().stack,
 			});
 			set.call(this, stream);
