@@ -5,6 +5,7 @@ package encoders_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -53,7 +54,9 @@ func TestE2EHLSAndMix(t *testing.T) {
 				server = withoutNegativeOffsets(t, server)
 			}
 			file := readHLS(t, n, server, 5)
-			frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file)
+			// The sound begins later than the cached keyframe, which may cut the first beep short.
+			afterFirstBeep := fmt.Sprint(beepTimes(t, file)[0] + 0.5)
+			frames, offsets := recordingtest.Decode(t, file), recordingtest.Offsets(t, file, "-ss", afterFirstBeep)
 			if slices.Min(frames) < 200 || len(offsets) < 5 || max(-offsets[0], offsets[len(offsets)-1]) > 45*time.Millisecond {
 				t.Errorf("got %v frames and beeps %v after their flashes, want 200 frames and 5 beeps, all within 45 ms", frames, offsets)
 			}
@@ -89,11 +92,23 @@ func readHLS(t *testing.T, n fixture.Node, server string, beeps int) (file strin
 	file = filepath.Join(t.TempDir(), "hls.mkv")
 	recordingtest.FFmpeg(t, "-v", "fatal", "-i", server+fixture.HLSIndex, "-t", "8", "-c", "copy", file)
 	// The node sends silence while its AAC encoder is behind.
-	events := recordingtest.FFmpeg(t, "-v", "error", "-i", file, "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
-	if got := strings.Count(events, "silence_end"); got < beeps {
+	if got := len(beepTimes(t, file)); got < beeps {
 		machine.Fatalf("got %d beeps in 8 s, want at least %d", got, beeps)
 	}
 	return file
+}
+
+// beepTimes returns the seconds at which the beeps of a file begin.
+func beepTimes(t *testing.T, file string) (times []float64) {
+	t.Helper()
+	events := recordingtest.FFmpeg(t, "-v", "error", "-i", file, "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
+	for line := range strings.Lines(events) {
+		var at float64
+		if _, err := fmt.Sscanf(line, "lavfi.silence_end=%f", &at); err == nil {
+			times = append(times, at)
+		}
+	}
+	return times
 }
 
 // withoutNegativeOffsets returns the URL of a proxy that presents both tracks of HLS 200 ms later.
