@@ -80,7 +80,7 @@ func TestForwardChargesWhatItMayBuffer(t *testing.T) {
 		{"/v1/rooms/a/events", "", -1, 64 << 10, "text/event-stream"},
 		{"/v1/rooms/a/events", "websocket", -1, 64 << 10, "text/event-stream"},
 		{"/s/a/events/b", "", -1, 64 << 10, "text/event-stream"},
-		{"/v1/rooms/a/participants", "", 2 << 20, 2 << 20, ""},
+		{"/v1/rooms/a/participants", "", 512 << 10, 512 << 10, ""},
 		{"/v1/recordings/a/file", "", 1 << 30, 1 << 20, ""},
 	} {
 		remote, w := &sizedResponder{length: c.length}, &refusingWriter{ResponseWriter: httptest.NewRecorder()}
