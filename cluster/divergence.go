@@ -88,15 +88,12 @@ func (n *Node) prepareHistoryCheck() error {
 		return json.Unmarshal(text, &n.unchecked)
 	}
 	n.unchecked = n.store.lastCommitted()
-	if n.unchecked.Index == 0 {
-		return nil
-	}
 	return n.store.setUnchecked(n.unchecked)
 }
 
 // setUnchecked stores the entry for the next checkHistory, unless an earlier one is still unchecked.
 func (s *logStore) setUnchecked(entry entryDigest) error {
-	if s.has(uncheckedKey) {
+	if entry.Index == 0 || s.has(uncheckedKey) {
 		return nil
 	}
 	text, err := json.Marshal(entry)
@@ -130,7 +127,7 @@ func (n *Node) checkHistory(ctx context.Context) error {
 		err = n.store.putStable(uncheckedKey, nil)
 	}
 	if err != nil { // an older leader has no such endpoint
-		n.log.Debug("the next start will compare the log with the leader's again", "err", err)
+		n.log.Debug("the log will be compared with the leader's later", "err", err)
 	}
 	return nil
 }

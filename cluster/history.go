@@ -46,7 +46,7 @@ func (n *Node) lastApplied() entryDigest {
 // the leader, until ctx is done. Raft and feeds may have appended a restored leader's entries by then,
 // so each comparison includes the last command of the previous one.
 func (n *Node) watchHistory(ctx context.Context) {
-	var confirmed entryDigest
+	confirmed := n.unchecked // checkHistory may have got no answer
 	for {
 		applied := n.machine.progress.wait()
 		_, changed := n.view.lead.get()
@@ -57,6 +57,9 @@ func (n *Node) watchHistory(ctx context.Context) {
 		}
 		if err != nil { // there is no leader, or an older one without the endpoint
 			continue
+		}
+		if confirmed == n.unchecked && n.store.has(uncheckedKey) {
+			_ = n.store.putStable(uncheckedKey, nil) // otherwise the next start compares it again
 		}
 		confirmed = last
 		select {
