@@ -116,12 +116,20 @@ func (r *Request) hasStaticKey() bool { return r.Caller.Static && !r.Caller.Join
 // that a room has become private. Running sessions continue. A static key for all rooms keeps the control
 // API, so that an operator can repair the cluster and fetch recordings: the node's own key file vouches for it.
 func (s *Server) checkRegistry(r *Request, route *Route) error {
-	isOperator := r.hasStaticKey() && (r.Caller.AllowsEverywhere(auth.Admin) || r.Caller.AllowsEverywhere(auth.Record))
-	guarded := strings.HasPrefix(route.Path, "/v1/") && !isOperator || route.Opens != "" || isHLS(route.Path)
+	isControl := strings.HasPrefix(route.Path, "/v1/")
+	guarded := isControl || route.Opens != "" || isHLS(route.Path)
 	if !guarded || r.Method == http.MethodOptions || s.cfg.Node == nil || !s.cfg.Access.Enabled() {
 		return nil
 	}
-	return s.cfg.Node.CheckRegistry()
+	err := s.cfg.Node.CheckRegistry()
+	if err == nil || !isControl || !r.hasStaticKey() {
+		return err
+	}
+	isOperator := r.Caller.AllowsEverywhere(auth.Admin) || r.Caller.AllowsEverywhere(auth.Record)
+	if isOperator || s.cfg.Node.Registry.Status().ID == "" { // without a cluster, nothing was revoked
+		return nil
+	}
+	return err
 }
 
 // mayBeLifted reports whether err refuses genuine credentials for a reason in the registry.
