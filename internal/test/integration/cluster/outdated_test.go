@@ -106,6 +106,7 @@ func startWithSmallDisk(t *testing.T, options ...func(*gateway.Config)) (_ fixtu
 
 func TestOutdatedNodeExtendsNoAccess(t *testing.T) {
 	t.Parallel()
+	testenv.Need(t, testenv.Root)
 	sim.Run(t, func(t *testing.T) {
 		n, fill := startWithSmallDisk(t, fixture.WithKeys(t), func(cfg *gateway.Config) {
 			cfg.ICEServersFile = filepath.Join(t.TempDir(), "servers")
@@ -123,6 +124,7 @@ func TestOutdatedNodeExtendsNoAccess(t *testing.T) {
 
 func TestOutdatedNodeDrainsBeforeTheDeadline(t *testing.T) {
 	t.Parallel()
+	testenv.Need(t, testenv.Root)
 	sim.Run(t, func(t *testing.T) {
 		n, fill := startWithSmallDisk(t, func(cfg *gateway.Config) { cfg.URL = cfg.NodeURL })
 		startEncoder(t, n)
