@@ -130,6 +130,7 @@ func (c *feedClient) followFeed(ctx context.Context, node string) error {
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("feed of node %s: %s", node, res.Status)
 	}
+	c.machine.progress.broadcast() // wakes watchHistory, because the same leader may have been restored since the last feed
 	f := follower{machine: c.machine, lead: c.view.lead, in: bufio.NewReaderSize(&timeoutReader{res.Body, timeout}, stateChunkSize)}
 	for !c.view.raftReplicates() {
 		if err := f.step(); err != nil {
@@ -193,7 +194,6 @@ func (f *follower) step() error {
 			f.entries = nil
 		}
 		if behind := binary.BigEndian.Uint64(payload) < f.machine.applied.Load(); behind {
-			f.machine.progress.broadcast() // wakes watchHistory, because the source may have been restored
 			return errors.New("the feed source is behind this node")
 		}
 		leader := string(payload[8:])
