@@ -61,7 +61,7 @@ func BackupDir(ctx context.Context, dir, tempDir string, w io.Writer) (err error
 	if err := n.machine.lastWriteErr(); err != nil {
 		return err
 	}
-	if err := n.machine.adoptNewerState(ctx, dir); err != nil {
+	if err := n.machine.adoptNewerState(ctx, dir, n.store); err != nil {
 		return err
 	}
 	if n.machine.applied.Load() == 0 {
@@ -91,14 +91,15 @@ func copyLog(ctx context.Context, from, to string) error {
 
 // adoptNewerState installs the state of the node in dir if that is ahead of its log. A member that
 // does not vote has its registry only there.
-func (m *machine) adoptNewerState(ctx context.Context, dir string) error {
+func (m *machine) adoptNewerState(ctx context.Context, dir string, store *logStore) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	copied := filepath.Join(m.dir, "state.db")
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Name(), "fsm-") && entry.Name() != keptStateFile {
+		isOwnState := strings.HasPrefix(entry.Name(), "fsm-") && !store.divergedAtStart()
+		if !isOwnState && entry.Name() != keptStateFile {
 			continue
 		}
 		err := retryWhileChanged(ctx, func() error { return copyBolt(filepath.Join(dir, entry.Name()), copied) })

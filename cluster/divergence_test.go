@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -69,6 +70,7 @@ func testNodeAheadOfRestoredMajority(t *testing.T, sameTerm bool, laterWrites in
 	restartAll(t, restored, nodes)
 	createRooms(t, restored[0].Node, 100, 100+laterWrites)
 	wantDiverged(t, ahead, nodes)
+	wantRoomInBackup(t, ahead.dir, "room-029")
 	ahead.stop(t)
 	wantDiverged(t, ahead, nodes)
 	claimWithRetry(t, restored[0], "room")
@@ -100,6 +102,55 @@ func wantDiverged(t *testing.T, s *testNode, nodes []*testNode) {
 	}
 }
 
+func wantRoomInBackup(t *testing.T, dir, room string) {
+	t.Helper()
+	var backup bytes.Buffer
+	restored := t.TempDir()
+	if err := errors.Join(BackupDir(t.Context(), dir, t.TempDir(), &backup), Restore(restored, &backup)); err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := open(t, restored).Room(room); !ok {
+		t.Errorf("the backup lacks %s", room)
+	}
+}
+
+// A disk from before the others joined makes its node a sole voter, which leads at once.
+func TestMajorityOutlastsARestoredSoleVoter(t *testing.T) {
+	for _, term := range []uint64{0, 20} {
+		t.Run(fmt.Sprint("term ", term), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				nodes := newTestNodes(t, 3)
+				first, majority := nodes[0], nodes[1:]
+				restartAll(t, nodes[:1], nil)
+				first.stop(t)
+				alone := first.copyDir(t)
+				restartAll(t, nodes, nodes)
+				awaitVoters(t, nodes, 3)
+				createRooms(t, first.Node, 0, 5)
+				time.Sleep(2 * time.Second)
+				for _, s := range nodes {
+					s.stop(t)
+				}
+
+				first.dir = alone
+				setTerm(t, alone, term)
+				restartAll(t, nodes[:1], nodes)
+				createRooms(t, first.Node, 100, 140)
+				wantDiverged(t, majority[0], nodes)
+				restartAll(t, majority[1:], nodes)
+				testwait.Eventually(t, "the restored node to leave", func() bool { return errors.Is(first.Outdated(), errDiverged) })
+				for _, s := range majority {
+					s.awaitReady(t)
+					wantRooms(t, s.Node, 5)
+					if err := s.Outdated(); err != nil {
+						t.Errorf("%s: %v", s.name, err)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestLastWriteIsKnownAfterARestart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)
@@ -128,6 +179,7 @@ func TestFormerVoterAheadOfRestoredLeaderLeaves(t *testing.T) {
 				restartAll(t, nodes[:1], nodes)
 				createRooms(t, leader.Node, 100, 100+laterWrites)
 				wantDiverged(t, member, nodes)
+				wantRoomInBackup(t, member.dir, "room-019")
 				member.stop(t)
 				if err := Recover(member.dir); err != nil {
 					t.Fatal(err)

@@ -80,16 +80,22 @@ func (n *Node) compareHistory(ctx context.Context, entries ...entryDigest) error
 	if voter == "" || voter == n.voter {
 		return ErrNoLeader
 	}
-	body, err := json.Marshal(historyRequest{n.store.cluster(), entries})
-	if err != nil {
-		return err
-	}
-	var missing uint64
-	if err := n.client.callLeader(ctx, voter, changed, "history", body, &missing); err != nil || missing == 0 {
+	missing, err := n.findMissing(ctx, voter, changed, entries...)
+	if err != nil || missing == 0 {
 		return err
 	}
 	n.leaveDiverged(missing)
 	return errDiverged
+}
+
+// findMissing returns the response of serveHistory at a leader. See callLeader for voter and changed.
+func (n *Node) findMissing(ctx context.Context, voter string, changed <-chan struct{}, entries ...entryDigest) (index uint64, err error) {
+	body, err := json.Marshal(historyRequest{n.store.cluster(), entries})
+	if err != nil {
+		return 0, err
+	}
+	err = n.client.callLeader(ctx, voter, changed, "history", body, &index)
+	return index, err
 }
 
 // serveHistory returns the index of the first command of a historyRequest that this node is certain

@@ -22,7 +22,7 @@ func keepNewerState(dir string, store *logStore) error {
 	if err != nil {
 		return err
 	}
-	if store.has(divergedKey) && store.has(uncheckedKey) { // the node left at its start, so the state is the other side's
+	if store.divergedAtStart() {
 		return nil
 	}
 	paths, err := filepath.Glob(filepath.Join(dir, "fsm-*"))

@@ -59,7 +59,7 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 	}
 	follow := &feedClient{
 		log: n.log, view: &n.view, machine: n.machine, discovery: n.discovery,
-		transport: n.client.transport, clusterID: n.store.cluster,
+		transport: n.client.transport, clusterID: n.store.cluster, refuses: n.refusesLeader,
 	}
 	n.port.Handle(n.refuseOldPeers(n.handler(rest)))
 	n.raft.RegisterObserver(n.ties.observer())

@@ -86,7 +86,8 @@ type Node struct {
 	unchecked        entryDigest // see checkHistory
 	wasBehind        atomic.Bool // see Outdated
 	diverged         atomic.Bool
-	pendingJoins     atomic.Int32 // calls of tryJoin
+	refusedLeader    atomic.Pointer[string] // a voter ID; see refusesLeader
+	pendingJoins     atomic.Int32           // calls of tryJoin
 
 	forgetAfter time.Duration
 	voterList   voterList
