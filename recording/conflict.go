@@ -14,7 +14,8 @@ import (
 )
 
 // A disk that was restored from a snapshot may hold an earlier state of a stored recording. An
-// upload never replaces stored media by other media, so such a recording gets a new ID.
+// upload never replaces stored media by other media, so such a recording gets a new ID. Without a
+// store, so does one whose ID another node has.
 
 // maxInspectDelay is the longest wait before an upload asks an unavailable store again.
 const maxInspectDelay = time.Minute
@@ -90,7 +91,18 @@ func (s storedState) remaining(dir string, m *Manifest) ([]object, error) {
 	return slices.DeleteFunc(m.objects(), func(o object) bool { return isStored[o.file] }), nil
 }
 
-// keepSeparately gives a recording a new ID, under which it is then uploaded.
+// sharesIDWithPeer reports whether an interrupted recording that no store will check is known to have
+// continued on another node. It is asked last, when the node has joined and any handover is over.
+func (a *Archive) sharesIDWithPeer(ctx context.Context, e *entry) bool {
+	r := a.table.recordOf(e)
+	if a.cfg.Store != nil || !r.Interrupted {
+		return false
+	}
+	isHeld, err := a.cfg.isHeldElsewhere(ctx, r.ID)
+	return err == nil && isHeld
+}
+
+// keepSeparately gives a recording a new ID, under which its remaining jobs run.
 func (a *Archive) keepSeparately(e *entry, stored storedState) error {
 	r := a.table.recordOf(e)
 	r.Recovers, r.Series, r.Error, r.Unannounced = r.backupID(), r.SeriesID(), "", true
@@ -99,7 +111,7 @@ func (a *Archive) keepSeparately(e *entry, stored storedState) error {
 	if err := osfile.Rename(e.dir, own.dir); err != nil {
 		return fmt.Errorf("recording: %w", err)
 	}
-	a.cfg.Log.Warn("the store has other media under the ID of a recording, so the local one gets a new ID",
+	a.cfg.Log.Warn("the store or another node has other media under the ID of a recording, so the local one gets a new ID",
 		"recording", r.FormerID, "room", r.Room, "id", r.ID)
 	a.table.change(func() { a.table.insert(own) })
 	defer a.table.release(own)
