@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -207,5 +209,22 @@ func TestLinkSecretIsNotStored(t *testing.T) {
 	_, random, _ := strings.Cut(secret, ".")
 	if stored := LinkEntries(f.registry, "rec"); err != nil || len(stored) != 1 || strings.Contains(stored[0].Key+string(stored[0].Value), random) {
 		t.Errorf("got %+v and %v, want one entry without the secret", stored, err)
+	}
+}
+
+func TestConcurrentLinksStayWithinTheLimit(t *testing.T) {
+	f := newFixture(t)
+	var requests sync.WaitGroup
+	var created atomic.Int32
+	for range maxLinks + 50 {
+		requests.Go(func() {
+			if _, _, err := f.Links.Create(t.Context(), Principal{}, "r", "rec", "", nil); err == nil {
+				created.Add(1)
+			}
+		})
+	}
+	requests.Wait()
+	if stored := len(LinkEntries(f.registry, "rec")); stored != maxLinks || created.Load() != maxLinks {
+		t.Errorf("%d links were created and %d are stored, want %d", created.Load(), stored, maxLinks)
 	}
 }

@@ -23,6 +23,8 @@ const (
 	maxInvites        = 1000 // unexpired, per room
 )
 
+var errTooManyInvites = &problem.Error{Type: "too-many-invites"}
+
 // Invite is a revocable secret that admits guests to one room. The registry stores it as JSON.
 type Invite struct {
 	ID      string       `json:"id"`
@@ -68,7 +70,7 @@ func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Gr
 	case expiryErr != nil:
 		return invite, "", expiryErr
 	case len(s.registry.Entries(inviteTable, inviteKey(room, ""), "", maxInvites)) >= maxInvites:
-		return invite, "", &problem.Error{Type: "too-many-invites"}
+		return invite, "", errTooManyInvites
 	}
 	secret = invite.ID + "." + rand.Text()
 	sum := sha256.Sum256([]byte(secret))
@@ -94,10 +96,8 @@ func (s *Invites) Store(ctx context.Context, room string, invite Invite) error {
 	if err != nil {
 		return fmt.Errorf("access: encode an invite: %w", err)
 	}
-	_, err = s.registry.PutEntry(ctx, cluster.Request{}, cluster.Entry{
-		Table: inviteTable, Key: inviteKey(room, invite.ID), Room: room, Value: value, Expires: invite.Expires,
-	})
-	return err
+	entry := cluster.Entry{Table: inviteTable, Key: inviteKey(room, invite.ID), Room: room, Value: value, Expires: invite.Expires}
+	return putWithinLimit(ctx, s.registry, entry, inviteKey(room, ""), maxInvites, errTooManyInvites)
 }
 
 // List returns up to limit unexpired invites of a room whose IDs sort after the given one.

@@ -22,7 +22,10 @@ const (
 	maxLinks  = 100 // unexpired, per recording
 )
 
-var errNoLink = &problem.Error{Type: "link-not-found"}
+var (
+	errNoLink       = &problem.Error{Type: "link-not-found"}
+	errTooManyLinks = &problem.Error{Type: "too-many-links"}
+)
 
 // RecordingLink is a revocable secret that plays one recording. Like an invite, it does not depend
 // on its creator's token. The registry stores it as JSON.
@@ -52,7 +55,7 @@ func (s *RecordingLinks) Create(ctx context.Context, creator Principal, room, re
 		return link, "", err
 	}
 	if len(s.List(recording, "", maxLinks)) >= maxLinks {
-		return link, "", problem.New("too-many-links")
+		return link, "", errTooManyLinks
 	}
 	if err := s.authority.Storage.checkSettings(creator, room, auth.Record); err != nil {
 		return link, "", err
@@ -64,8 +67,8 @@ func (s *RecordingLinks) Create(ctx context.Context, creator Principal, room, re
 	if err != nil {
 		return link, "", fmt.Errorf("access: encode a recording link: %w", err)
 	}
-	_, err = s.authority.registry.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: linkTable, Key: linkKey(recording, link.ID), Value: value, Expires: link.Expires})
-	return link, secret, err
+	entry := cluster.Entry{Table: linkTable, Key: linkKey(recording, link.ID), Value: value, Expires: link.Expires}
+	return link, secret, putWithinLimit(ctx, s.authority.registry, entry, linkKey(recording, ""), maxLinks, errTooManyLinks)
 }
 
 // List returns up to limit unexpired links of a recording whose IDs sort after the given one.
