@@ -75,6 +75,7 @@ type Claim struct {
 	layered         atomic.Bool // the claim has simulcast or derived layers to monitor
 	layerStarted    atomic.Bool // a stalled derived layer has a keyframe
 	layersSuspended atomic.Bool // see suspendLayerChecks
+	warnedOfReports atomic.Bool // see warnOfMissingReports
 	nextLayerCheck  time.Time   // used only by feedbackLoop
 
 	// Guarded by the room's lock.

@@ -56,6 +56,9 @@ const (
 	// idleTimeout is how long a publication may be offline before its viewers are
 	// diagnosed with NotLive.
 	idleTimeout = 2 * time.Second
+	// firstReportTimeout is how long a track may send without a sender report. RTCP's usual
+	// interval is 5 s.
+	firstReportTimeout = 20 * time.Second
 )
 
 // diagnostics holds observations about a track's media. The read goroutine writes it.
@@ -234,6 +237,7 @@ func (c *Claim) Diagnose(now time.Time) Trouble {
 	case now.Sub(lastMedia) >= silenceTimeout:
 		return Silent
 	}
+	c.warnOfMissingReports(now)
 	c.room.mu.Lock()
 	all := c.layers[video] // copy-on-write
 	c.room.mu.Unlock()
@@ -264,6 +268,21 @@ func (c *Claim) Diagnose(now time.Time) Trouble {
 		return ProfileDiffers
 	}
 	return lossy
+}
+
+// warnOfMissingReports logs once that a publisher's audio and video both lack sender reports. That
+// is no Trouble, because they are in sync if their encoders are equally fast.
+func (c *Claim) warnOfMissingReports(now time.Time) {
+	var lacksReport [kinds]bool
+	for _, t := range *c.running.Load() {
+		if !t.cfg.Derived && now.Sub(t.added) >= firstReportTimeout && t.idleTime(now) < activeWindow && !t.time.wasReported() {
+			lacksReport[t.kind] = true
+		}
+	}
+	if lacksReport[audio] && lacksReport[video] && !c.warnedOfReports.Swap(true) {
+		c.log.Warn("a publisher sends no usable RTCP sender reports, so any delay of its video encoder puts the video behind the audio",
+			"do", "turn off the encoder's look-ahead and B-frames")
+	}
 }
 
 // muted reports whether all of the publisher's tracks are muted.

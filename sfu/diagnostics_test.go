@@ -1,12 +1,15 @@
 package sfu
 
 import (
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/pion/rtcp"
 	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // encoder is a live H264 publisher that sends the frames of a clip at 25 fps.
@@ -300,6 +303,33 @@ func TestAudioOnly(t *testing.T) {
 				}
 			}
 			wantTrouble(t, "after a while", c.Diagnose(time.Now()), tt.want)
+		})
+	}
+}
+
+func TestMissingSenderReportsAreLoggedOnce(t *testing.T) {
+	for sendsReports, want := range map[bool]int{false: 1, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var log testlog.Buffer
+			rs := NewRooms(Config{}, slog.New(slog.NewTextHandler(&log, nil)))
+			t.Cleanup(rs.Close)
+			e, microphone, clip := encode(t, rs, false), newSource(t), readClip(t, "gop300.h264")
+			sound, err := e.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, microphone)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for second := range uint32(30) {
+				e.run(time.Second, clip, false)
+				microphone.write(datagram(uint16(second), second*audioRate, []byte{0xfc, 1}))
+				microphone.sync()
+				if sendsReports && second == 10 {
+					sound.SenderReport(1<<62, second*audioRate, time.Now())
+					e.track.SenderReport(1<<62, e.timestamp, time.Now())
+				}
+			}
+			if got := log.Count("sender reports"); got != want {
+				t.Errorf("with reports %t: got %d warnings, want %d", sendsReports, got, want)
+			}
 		})
 	}
 }

@@ -119,6 +119,13 @@ func (t *trackTiming) reference() *trackTiming {
 	return t
 }
 
+// wasReported reports whether a sender report has ever mapped the track's timestamps.
+func (t *trackTiming) wasReported() bool {
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
+	return t.report != clockMapping{}
+}
+
 // drop removes a track that has ended.
 func (g *claimTiming) drop(t *trackTiming) {
 	g.mu.Lock()
