@@ -92,9 +92,9 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 	}
 	if c == CurrentOrOperator {
 		c = PreferCurrent
-		// Without authentication, or before a node has a cluster, nothing can have been revoked.
+		// Without authentication, nothing can have been revoked.
 		isOperator := r.hasStaticKey() && r.Caller.AllowsEverywhere(auth.Admin)
-		if s.cfg.Access.Enabled() && n.Registry.Status().ID != "" && !isOperator {
+		if s.cfg.Access.Enabled() && !isOperator {
 			c = Current
 		}
 	}
@@ -121,15 +121,10 @@ func (s *Server) checkRegistry(r *Request, route *Route) error {
 	if !guarded || r.Method == http.MethodOptions || s.cfg.Node == nil || !s.cfg.Access.Enabled() {
 		return nil
 	}
-	err := s.cfg.Node.CheckRegistry()
-	if err == nil || !isControl || !r.hasStaticKey() {
-		return err
-	}
-	isOperator := r.Caller.AllowsEverywhere(auth.Admin) || r.Caller.AllowsEverywhere(auth.Record)
-	if isOperator || s.cfg.Node.Registry.Status().ID == "" { // without a cluster, nothing was revoked
+	if isControl && r.hasStaticKey() && (r.Caller.AllowsEverywhere(auth.Admin) || r.Caller.AllowsEverywhere(auth.Record)) {
 		return nil
 	}
-	return err
+	return s.cfg.Node.CheckRegistry()
 }
 
 // mayBeLifted reports whether err refuses genuine credentials for a reason in the registry.

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/room/record"
 )
 
-var errTooManyDownloads = problem.Newf("overloaded", "The node has too many downloads for its limit on open files, and this address has its share of them.")
+var errTooManyDownloads = problem.Newf("overloaded", "The node has too many downloads for its limit on open files.")
 
 // downloadLimiter limits the downloads of recordings. Each holds a file descriptor, for its file or
 // its connection to the store, which running recordings and the registry need too.

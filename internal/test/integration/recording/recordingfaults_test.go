@@ -127,14 +127,18 @@ func TestRecordingsAreListedWithoutSigningKey(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
 		dir, keys := t.TempDir(), filepath.Join(t.TempDir(), "keys")
-		fixture.WriteFile(t, keys, "record-key-1 demo record\n")
+		fixture.WriteFile(t, keys, "operator-key * all\nrecord-key-1 demo record\n")
 		url := "/v1/recordings/" + fixture.SeedRecording(t, dir, "n1", 0)
 		notANode := sim.NewServer(t, http.NotFoundHandler())
 		t.Cleanup(notANode.Close)
 		a := fixture.RecordingClient{T: t, Node: fixture.Start(t, func(c *gateway.Config) {
 			c.RecordDir, c.AuthTokenFile, c.Cluster, c.BootstrapExpect = dir, keys, "127.0.0.1:0", 3
 			c.Join = []string{notANode.Listener.Addr().String()}
-		}), Token: "record-key-1"}
+		}), Token: "operator-key"}
+		// The cluster that made the recording may have revoked a tenant's key.
+		tenant := fixture.RecordingClient{T: t, Node: a.Node, Token: "record-key-1"}
+		tenant.Do(503, "GET", url+"/files/0", "")
+		tenant.Do(503, "DELETE", url, "")
 		if got, want := a.Page("").Items[0].Parts[0].URL, a.Node.URL()+url+"/files/0"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
