@@ -69,7 +69,7 @@ func (g *Gateway) startWorkers(ctx context.Context) {
 	ctx, g.stopWorkers = context.WithCancel(ctx)
 	workers := []func(context.Context){
 		g.memory.Run, g.certs.Run, g.admission.Run, g.uplink.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
-		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run,
+		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run, g.drainer.Run,
 		func(context.Context) { g.media.ServeTCP() },
 	}
 	if !g.cfg.Env.IsSimulated() { // these concern the real machine

@@ -175,6 +175,7 @@ func (g *Gateway) openPlacement(context.Context) error {
 	g.drainer = drain.New(drain.Config{
 		Node: g.node, Placer: g.placer, Owner: g.owner, SFU: g.sfu, Sessions: sessions, TURN: g.turn,
 		PendingRecordings: func() int { return g.record.Archive.Pending() + g.record.Notifier.Pending() + g.dvr.Pending() },
+		IsRevocable:       func(l session.Labels) bool { return g.access.Enabled() && !access.AdmissionOf(l).IsPublic() },
 		WHIP:              g.whip, WHEP: g.whep, MarkMove: g.collector.MarkMove, BaseURL: g.url, UseNodeURL: g.cfg.URL == "", Log: g.log,
 	}, g.cfg.drainSettings())
 	return nil

@@ -109,6 +109,8 @@ type Config struct {
 	TURN     TURN
 	// PendingRecordings returns the number of recordings, and of writes of rooms' pasts, that still need this node.
 	PendingRecordings func() int
+	// IsRevocable reports whether a session was admitted because of its credentials.
+	IsRevocable func(session.Labels) bool
 
 	WHIP Reconnector
 	WHEP Viewers

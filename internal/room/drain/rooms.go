@@ -54,6 +54,7 @@ func (r *run) moveRooms(ctx context.Context) (allMoved bool) {
 			if _, err := r.Owner.Move(ctx, owner, target); err != nil {
 				if errors.Is(err, cluster.ErrNoLeader) && r.Node.Registry.Outdated() != nil {
 					r.unconfirmed.LoadOrStore(owner.Room, target.Node)
+					return
 				}
 				failed.Store(true)
 				if ctx.Err() == nil {

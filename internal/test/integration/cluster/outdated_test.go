@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
@@ -60,6 +62,25 @@ func TestRemovedNodeServesNoVideo(t *testing.T) {
 		removed.Offer("registry-unavailable", "/whep/demo", "")
 		for _, path := range []string{"/hls/demo/index.m3u8", "/dvr/demo/index.m3u8", "/dvr/demo/clip.mp4?from=1m&to=now"} {
 			removed.Call("registry-unavailable", "GET", path, "", "")
+		}
+	})
+}
+
+func TestOutdatedNodeClosesViewersThatOtherNodesCanServe(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes, codec := fixture.StartNodes(t, 2, fixture.WithKeys(t), fixture.WithRelayAlways), fixture.CodecNamed(t, "VP8")
+		healthy, outdated := nodes[0], nodes[1]
+		withToken := gatewaytest.Way{Token: fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish, auth.Subscribe))}
+		healthy.CreateRoom(t, "all-admin-key", `{"name":"demo","public":true}`)
+		gatewaytest.PublishBy(t, healthy.URL(), "demo", 30, withToken, codec)
+		testwait.Eventually(t, "the room is live", func() bool { return healthy.IsLive("demo") })
+		gatewaytest.View(t, outdated.URL(), "demo", codec)
+		anonymous := outdated.SessionOf(t, "viewer")
+		gatewaytest.ViewBy(t, outdated.URL(), "demo", withToken, codec)
+		fixture.Room{T: t, Node: healthy}.Call("", "DELETE", "/v1/nodes/n2?force=1", "all-admin-key", "")
+		if got := outdated.SessionOf(t, "viewer"); got != anonymous {
+			t.Errorf("got the viewer %s, want only %s, which nothing can revoke", got, anonymous)
 		}
 	})
 }
@@ -131,5 +152,16 @@ func TestOutdatedNodeDrainsBeforeTheDeadline(t *testing.T) {
 		fill()
 		n.Do(t, "POST", "/v1/nodes/self/drain", fixture.AsJSON, `{"publishers":"kick","deadline":"1h"}`)
 		testwait.Eventually(t, "the node is drained", func() bool { return drainStatusOf(t, n).Phase == "drained" })
+	})
+}
+
+func TestOutdatedNodeStopsWithoutWaitingForEncoders(t *testing.T) {
+	t.Parallel()
+	testenv.Need(t, testenv.Root)
+	sim.Run(t, func(t *testing.T) {
+		n, fill := startWithSmallDisk(t, func(cfg *gateway.Config) { cfg.URL, cfg.DrainDeadline = cfg.NodeURL, 2*time.Minute })
+		startEncoder(t, n)
+		fill()
+		testwait.Eventually(t, "the node has stopped", stopInBackground(n))
 	})
 }
