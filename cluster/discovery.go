@@ -35,6 +35,7 @@ type discovery struct {
 	voters      func() []string // as the leader last named them
 	process     string          // see greeting.Process
 	hasJoined   func() bool     // whether this process has registered
+	history     historyGuard
 
 	bootstrapState *bootstrapState
 	inJoinList     atomic.Bool            // Config.Join includes this node
@@ -194,6 +195,7 @@ func (d *discovery) serveGreeting(c net.Conn) {
 		return
 	}
 	local := d.greeting()
+	local.Requires = d.history.requiredHistory()
 	if remote.Asks != 0 {
 		local.Granted = d.bootstrapState.grantPromise(remote)
 	}
@@ -204,6 +206,9 @@ func (d *discovery) serveGreeting(c net.Conn) {
 	}
 	if err := json.NewEncoder(c).Encode(local); err != nil {
 		d.log.Debug("failed to respond to a greeting", "err", err)
+	}
+	if remote.LacksHistory && remote.Cluster == local.Cluster {
+		d.history.leaveIfAheadOf(remote.Voter)
 	}
 }
 

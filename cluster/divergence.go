@@ -34,7 +34,7 @@ func (n *Node) Outdated() error {
 	switch {
 	case n.port == nil:
 		return nil
-	case n.diverged.Load(), n.refusedLeader.Load() != nil && n.self.Load() == nil:
+	case n.diverged.Load(), n.view.refusedLeader.Load() != nil:
 		return errDiverged
 	case n.view.suspended.Load() && n.self.Load() != nil:
 		return errTaken
@@ -69,25 +69,6 @@ func (n *Node) leaveDiverged(index uint64) {
 // divergedAtStart reports whether the node left the cluster before it had compared its history once.
 // Its running state may then be the other side's.
 func (s *logStore) divergedAtStart() bool { return s.has(divergedKey) && s.has(uncheckedKey) }
-
-// refusesLeader reports whether this node is a starting voter, and a leader that only greetings
-// name lacks its history. It waits instead of leaving, because that leader may have been restored
-// to a time with fewer voters, and this node's majority may yet start and outvote it.
-func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress) bool {
-	if n.self.Load() != nil || n.unchecked.Index == 0 || !n.view.isVoter() {
-		return false
-	}
-	if refused := n.refusedLeader.Load(); refused != nil && *refused == leader.Voter {
-		return true
-	}
-	missing, err := n.findMissing(ctx, leader.Voter, nil, n.unchecked)
-	if err != nil || missing == 0 { // checkHistory asks again
-		return false
-	}
-	n.refusedLeader.Store(&leader.Voter)
-	n.log.Error("this node does not follow the leader, and waits for its other voters", "leader", leader.Node, "err", errDiverged, "index", missing)
-	return true
-}
 
 // lastCommitted returns the last command in the log that is known to be committed.
 func (s *logStore) lastCommitted() entryDigest {

@@ -70,7 +70,7 @@ func testNodeAheadOfRestoredMajority(t *testing.T, sameTerm bool, laterWrites in
 	restartAll(t, restored, nodes)
 	createRooms(t, restored[0].Node, 100, 100+laterWrites)
 	wantDiverged(t, ahead, nodes)
-	wantRoomInBackup(t, ahead.dir, "room-029")
+	wantRoomsInBackup(t, ahead.dir, 30)
 	ahead.stop(t)
 	wantDiverged(t, ahead, nodes)
 	claimWithRetry(t, restored[0], "room")
@@ -102,50 +102,111 @@ func wantDiverged(t *testing.T, s *testNode, nodes []*testNode) {
 	}
 }
 
-func wantRoomInBackup(t *testing.T, dir, room string) {
+// wantRoomsInBackup checks that a node has its own rooms, and none of the other side's.
+func wantRoomsInBackup(t *testing.T, dir string, count int) {
 	t.Helper()
 	var backup bytes.Buffer
 	restored := t.TempDir()
 	if err := errors.Join(BackupDir(t.Context(), dir, t.TempDir(), &backup), Restore(restored, &backup)); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := open(t, restored).Room(room); !ok {
-		t.Errorf("the backup lacks %s", room)
+	if rooms := open(t, restored).Rooms("", 0); len(rooms) != count {
+		t.Errorf("the backup has %d rooms, want %d", len(rooms), count)
 	}
 }
 
 // A disk from before the others joined makes its node a sole voter, which leads at once.
 func TestMajorityOutlastsARestoredSoleVoter(t *testing.T) {
-	for _, term := range []uint64{0, 20} {
-		t.Run(fmt.Sprint("term ", term), func(t *testing.T) {
+	for name, tc := range map[string]struct {
+		term                   uint64
+		keepsRunning, compacts bool
+	}{
+		"all restart":          {},
+		"its term is higher":   {term: 20},
+		"a voter is running":   {keepsRunning: true},
+		"the log is compacted": {compacts: true},
+	} {
+		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				nodes := newTestNodes(t, 3)
+				nodes, alone := growFromOneNode(t)
 				first, majority := nodes[0], nodes[1:]
-				restartAll(t, nodes[:1], nil)
-				first.stop(t)
-				alone := first.copyDir(t)
-				restartAll(t, nodes, nodes)
-				awaitVoters(t, nodes, 3)
-				createRooms(t, first.Node, 0, 5)
+				createRooms(t, first.Node, 0, 30)
 				time.Sleep(2 * time.Second)
-				for _, s := range nodes {
-					s.stop(t)
+				if tc.compacts {
+					compactLogs(t, majority)
 				}
+				first.stop(t)
+				majority[1].stop(t)
+				if !tc.keepsRunning {
+					majority[0].stop(t)
+					majority[0].start(t, joining(nodes, 3))
+				}
+				testwait.Eventually(t, "no leader", func() bool { return majority[0].Status().Leader == "" })
 
 				first.dir = alone
-				setTerm(t, alone, term)
+				setTerm(t, alone, tc.term)
 				restartAll(t, nodes[:1], nodes)
-				createRooms(t, first.Node, 100, 140)
-				wantDiverged(t, majority[0], nodes)
+				createRooms(t, first.Node, 100, 103)
+				testwait.Eventually(t, "the voter to refuse", func() bool { return errors.Is(majority[0].Outdated(), errDiverged) })
 				restartAll(t, majority[1:], nodes)
 				testwait.Eventually(t, "the restored node to leave", func() bool { return errors.Is(first.Outdated(), errDiverged) })
+				wantRoomsInBackup(t, first.dir, 3)
 				for _, s := range majority {
 					s.awaitReady(t)
-					wantRooms(t, s.Node, 5)
-					if err := s.Outdated(); err != nil {
-						t.Errorf("%s: %v", s.name, err)
-					}
+					wantRooms(t, s.Node, 30)
+					testwait.Eventually(t, s.name+" to be current", func() bool { return s.Outdated() == nil })
 				}
+			})
+		})
+	}
+}
+
+// growFromOneNode returns three voters, and a copy of the first one's directory from when it was alone.
+func growFromOneNode(t *testing.T) (nodes []*testNode, alone string) {
+	t.Helper()
+	nodes = newTestNodes(t, 3)
+	restartAll(t, nodes[:1], nil)
+	nodes[0].stop(t)
+	alone = nodes[0].copyDir(t)
+	restartAll(t, nodes, nodes)
+	awaitVoters(t, nodes, 3)
+	return nodes, alone
+}
+
+func compactLogs(t *testing.T, nodes []*testNode) {
+	t.Helper()
+	for _, s := range nodes {
+		config := s.raft.ReloadableConfig()
+		config.TrailingLogs = 2
+		if err := errors.Join(s.raft.ReloadConfig(config), s.raft.Snapshot().Error()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestDivergedMemberThatNeverVotedKeepsItsState(t *testing.T) {
+	for _, isKilled := range []bool{false, true} {
+		t.Run(fmt.Sprint("killed ", isKilled), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				nodes := startCluster(t, 2)
+				leader, others := leaderOf(t, nodes)
+				member, older := others[0], leader.copyDir(t)
+				createRooms(t, member.Node, 0, 20)
+				leader.stop(t)
+				leader.dir = older
+				restartAll(t, []*testNode{leader}, nodes)
+				testwait.Eventually(t, "the node to leave", func() bool { return member.store.has(divergedKey) })
+				if isKilled {
+					member.dir = member.copyDir(t)
+				}
+				member.stop(t)
+				wantDiverged(t, member, nodes)
+				member.stop(t)
+				wantRoomsInBackup(t, member.dir, 20)
+				if err := Recover(member.dir); err != nil {
+					t.Fatal(err)
+				}
+				wantRooms(t, open(t, member.dir), 20)
 			})
 		})
 	}
@@ -179,7 +240,7 @@ func TestFormerVoterAheadOfRestoredLeaderLeaves(t *testing.T) {
 				restartAll(t, nodes[:1], nodes)
 				createRooms(t, leader.Node, 100, 100+laterWrites)
 				wantDiverged(t, member, nodes)
-				wantRoomInBackup(t, member.dir, "room-019")
+				wantRoomsInBackup(t, member.dir, 20)
 				member.stop(t)
 				if err := Recover(member.dir); err != nil {
 					t.Fatal(err)
@@ -206,12 +267,13 @@ func TestRunningMemberAheadOfRestoredLeaderLeaves(t *testing.T) {
 				restartAll(t, nodes[:1], nodes)
 				createRooms(t, leader.Node, 100, 100+laterWrites)
 				testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(member.Outdated(), errDiverged) })
+				wantRoomsInBackup(t, member.dir, 20)
 			})
 		})
 	}
 }
 
-// The restored voters use a term a second time, so raft appends their entries to the third's.
+// The restored voters use a term a second time, so raft would append their entries to the third's.
 func TestVoterThatWasCutOffDuringARestoreLeaves(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes, copies := startCluster(t, 3), map[*testNode]string{}
@@ -234,6 +296,7 @@ func TestVoterThatWasCutOffDuringARestoreLeaves(t *testing.T) {
 		createRooms(t, leader.Node, 100, 140)
 		ahead.layer.setIsolated(false)
 		testwait.Eventually(t, "the node to leave", func() bool { return errors.Is(ahead.Outdated(), errDiverged) })
+		wantRoomsInBackup(t, ahead.dir, 5)
 	})
 }
 

@@ -53,6 +53,7 @@ func (c *feedClient) run(ctx context.Context) {
 		if c.view.raftReplicates() {
 			_, id := c.view.raft.LeaderWithID()
 			c.view.lead.set(string(id))
+			c.view.refusedLeader.Store(nil)
 			since = time.Now()
 			warnings.reset()
 			continue

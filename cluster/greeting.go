@@ -27,6 +27,10 @@ type greeting struct {
 	Term   uint64
 	Votes  bool // the sender is a voter with a healthy disk
 
+	// Older nodes send neither of these; see historygate.go.
+	Requires     entryDigest `json:",omitzero"`  // in a response: the command that the sender's leader must have
+	LacksHistory bool        `json:",omitempty"` // in a request: the sender leads, and lacks that command
+
 	// These fields are used between nodes that have no cluster yet; see bootstrap.go.
 	Asks    uint64 `json:",omitempty"` // the round for which the sender requests a promise, or 0
 	Granted bool   `json:",omitempty"` // in a response: the promise was given

@@ -26,6 +26,12 @@ func digestOf(l *raft.Log) entryDigest {
 	return entryDigest{l.Index, l.Term, crc32.Checksum(l.Data, castagnoli)}
 }
 
+// contradicts reports whether the log has another entry at a command's index.
+func (s *logStore) contradicts(entry entryDigest) bool {
+	var l raft.Log
+	return entry.Term != 0 && s.GetLog(entry.Index, &l) == nil && digestOf(&l) != entry
+}
+
 // historyRequest asks the leader whether its log contradicts commands that a node has applied.
 type historyRequest struct {
 	Cluster string
@@ -118,9 +124,7 @@ func (n *Node) serveHistory(r *http.Request, body []byte) (any, error) {
 				return entry.Index, nil
 			}
 		}
-		var l raft.Log
-		isComparable := entry.Term != 0 && n.store.GetLog(entry.Index, &l) == nil
-		if isComparable && digestOf(&l) != entry {
+		if n.store.contradicts(entry) {
 			return entry.Index, nil
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/osfile"
 )
 
-// keptStateFile holds the state of a node whose log has stopped: a former voter, or one whose log
-// could not be written. If the voters are lost, it may be the only current copy of the registry.
+// keptStateFile holds the state of a node whose log has stopped: a former voter, one that has diverged, or
+// one whose log could not be written. If the voters are lost, it may be the only current copy of the registry.
 // Only Recover and BackupDir read it, and the node deletes it once its log has passed it.
 const keptStateFile = "kept.db"
 
@@ -65,9 +65,16 @@ func trimAndSync(path string, size int64) error {
 	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
 }
 
+// keepsState reports whether a state that is ahead of the log is worth keeping. A node that was
+// never a voter fetches its state again, unless it has left the cluster with the only copy.
+func (n *Node) keepsState() bool {
+	last, _ := n.store.LastIndex() // fails only after Close
+	return last > 0 || n.diverged.Load() || n.store.has(divergedKey)
+}
+
 // closeState closes the state file, and keeps it if it is ahead of the log.
 func (n *Node) closeState() error {
-	if last, err := n.store.LastIndex(); err != nil || last == 0 || n.machine.applied.Load() <= last {
+	if last, err := n.store.LastIndex(); err != nil || !n.keepsState() || n.machine.applied.Load() <= last {
 		return errors.Join(err, n.machine.Close())
 	}
 	if err := n.machine.current.db.Close(); err != nil {

@@ -30,7 +30,7 @@ func useClusterTimeouts(c *raft.Config) {
 func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 	n.layer = newStreamLayer(n.port, n.name, n.store.cluster)
 	n.layer.fault, n.layer.addresses, n.layer.ctx = n.netFault, n, n.ctx
-	n.layer.accepts, n.layer.minVersion = n.acceptsRaftFrom, n.minPeerVersion
+	n.layer.accepts, n.layer.minVersion, n.layer.history = n.acceptsRaftFrom, n.minPeerVersion, n
 	n.view.suspended.Store(true) // until register has looked for another holder
 	n.layer.isSuspended = n.view.suspended.Load
 	n.layer.leads = func() bool {

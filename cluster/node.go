@@ -86,8 +86,7 @@ type Node struct {
 	unchecked        entryDigest // see checkHistory
 	wasBehind        atomic.Bool // see Outdated
 	diverged         atomic.Bool
-	refusedLeader    atomic.Pointer[string] // a voter ID; see refusesLeader
-	pendingJoins     atomic.Int32           // calls of tryJoin
+	pendingJoins     atomic.Int32 // calls of tryJoin
 
 	forgetAfter time.Duration
 	voterList   voterList
@@ -155,7 +154,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Port != nil {
 		cfg.OnChange = n.trackMembers(cfg.OnChange)
 	}
-	if last, _ := n.store.LastIndex(); cfg.Port != nil && last > 0 { // a node that was never a voter keeps nothing
+	if cfg.Port != nil && n.keepsState() {
 		if err := keepNewerState(cfg.Dir, n.store); err != nil {
 			return nil, err
 		}

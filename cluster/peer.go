@@ -98,6 +98,7 @@ func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string
 		return nil, errors.Join(secondErr, c.Close())
 	}
 	peer, err := greet(ctx, second, greeting{})
+	checkHistory := l.history.newHistoryGate(peer.Requires)
 	c.checkPeer = func() error {
 		switch {
 		case peer.Voter != voter:
@@ -107,10 +108,13 @@ func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string
 		case peer.Version < l.minVersion():
 			return fmt.Errorf("%w: node %s must be upgraded", errWrongPeer, node)
 		}
-		return nil
+		return checkHistory()
 	}
 	if err == nil {
 		err = c.checkPeer()
+	}
+	if errors.Is(err, errPeerAhead) {
+		l.history.reportPeerAhead(ctx, address, node)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())

@@ -54,7 +54,7 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 	n.discovery = &discovery{
 		log: n.log, view: &n.view, store: n.store, port: n.port, layer: n.layer, raftAddress: n.transport.LocalAddr(), version: n.version,
 		join: cfg.Join, expect: cfg.Expect, warnAfter: cmp.Or(cfg.warnAfter, warnAfter), bootstrapState: bootstrap,
-		voters: n.heartbeatTracker.voters, process: rand.Text(), hasJoined: func() bool { return n.self.Load() != nil },
+		voters: n.heartbeatTracker.voters, process: rand.Text(), hasJoined: func() bool { return n.self.Load() != nil }, history: n,
 	}
 	if cfg.tune != nil {
 		cfg.tune(conf)

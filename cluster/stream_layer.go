@@ -46,6 +46,7 @@ type streamLayer struct {
 	onGreeting  func(net.Conn) // handles greeting connections
 	cluster     func() string  // returns this node's cluster ID
 	addresses   raft.ServerAddressProvider
+	history     historyGuard
 	accepts     func(node string) bool // whether the node may open a raft connection
 	leads       func() bool            // whether this node is the leader
 	isSuspended func() bool            // whether this node must send no raft requests

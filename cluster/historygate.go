@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/hashicorp/raft"
+)
+
+// Applying an entry of another history can delete video, so histories are compared before any entry
+// is sent: by a leader for each raft connection, and by a follower for each feed. watchHistory
+// covers older nodes, and comparisons that got no answer.
+
+var errPeerAhead = fmt.Errorf("%w: it has changes that this leader lacks", errWrongPeer)
+
+// historyGuard is the part of a Node that greetings and raft connections use to compare histories.
+type historyGuard interface {
+	requiredHistory() entryDigest
+	newHistoryGate(required entryDigest) func() error
+	reportPeerAhead(ctx context.Context, address, node string)
+	leaveIfAheadOf(voter string)
+}
+
+// requiredHistory returns the command that another node must have to be this node's leader. None
+// can be that of a sole voter who leads, even if its log is too compacted to show it.
+func (n *Node) requiredHistory() entryDigest {
+	if n.raft.State() == raft.Leader && len(n.view.servers()) == 1 {
+		return entryDigest{Index: math.MaxUint64}
+	}
+	if last := n.lastApplied(); last.Index > n.unchecked.Index {
+		return last
+	}
+	return n.unchecked
+}
+
+// newHistoryGate returns the check of a raft connection whose peer requires a command. It must
+// precede each write, because a candidate opens connections that it later uses as the leader.
+func (n *Node) newHistoryGate(required entryDigest) func() error {
+	passed := required.Index == 0
+	return func() error {
+		if passed || n.raft.State() != raft.Leader {
+			return nil
+		}
+		if required.Index > n.raft.LastIndex() || n.store.contradicts(required) {
+			return errPeerAhead
+		}
+		passed = true
+		return nil
+	}
+}
+
+// reportPeerAhead tells a voter why this leader sends it nothing.
+func (n *Node) reportPeerAhead(ctx context.Context, address, node string) {
+	g := n.discovery.greeting()
+	g.LacksHistory = true
+	_, _ = n.layer.exchange(ctx, address, node, g) // raft dials again
+}
+
+// leaveIfAheadOf handles a leader's reportPeerAhead. It asks again, because a deposed leader lacks commands too.
+func (n *Node) leaveIfAheadOf(voter string) {
+	if missing, err := n.findMissing(n.ctx, voter, nil, n.requiredHistory()); err == nil && missing != 0 {
+		n.leaveDiverged(n.machine.applied.Load())
+	}
+}
+
+// refusesLeader reports whether a leader that only greetings name lacks this node's history. A voter
+// then waits instead of leaving, because that leader may have been restored to a time with fewer
+// voters, and this node's majority may yet start and outvote it.
+func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress) bool {
+	if refused := n.view.refusedLeader.Load(); refused != nil && *refused == leader.Voter {
+		return true
+	}
+	required := n.requiredHistory()
+	if required.Index == 0 || leader.Voter == n.voter {
+		return false
+	}
+	missing, err := n.findMissing(ctx, leader.Voter, nil, required)
+	switch {
+	case err != nil:
+		return n.view.refusedLeader.Load() != nil
+	case missing == 0:
+		n.view.refusedLeader.Store(nil)
+		return false
+	case n.view.isVoter():
+		n.view.refusedLeader.Store(&leader.Voter)
+		n.log.Error("this node does not follow the leader, and waits for its other voters", "leader", leader.Node, "err", errDiverged, "index", missing)
+	default:
+		n.leaveDiverged(missing)
+	}
+	return true
+}
