@@ -66,6 +66,8 @@ func Open(cfg Config) (*Archive, error) {
 	a.wg.Go(func() { a.runRetention(ctx) })
 	if cfg.Store != nil {
 		a.wg.Go(func() { a.catalog.run(ctx) })
+	} else {
+		a.wg.Go(func() { a.findSharedIDs(ctx) })
 	}
 	if cfg.backsUp() {
 		a.wg.Go(func() { a.runBackups(ctx) })

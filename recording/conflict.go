@@ -20,6 +20,9 @@ import (
 // maxInspectDelay is the longest wait before an upload asks an unavailable store again.
 const maxInspectDelay = time.Minute
 
+// minSharedIDDelay is when a node first looks for its IDs on others. A short recording has settled by then.
+const minSharedIDDelay = announceDelay + 5*time.Second
+
 // storedState is what the store has under the ID of a recording that is about to be uploaded.
 type storedState struct {
 	manifest *Manifest        // nil if there is none; it has no parts if it is damaged
@@ -91,15 +94,23 @@ func (s storedState) remaining(dir string, m *Manifest) ([]object, error) {
 	return slices.DeleteFunc(m.objects(), func(o object) bool { return isStored[o.file] }), nil
 }
 
-// sharesIDWithPeer reports whether an interrupted recording that no store will check is known to have
-// continued on another node. It is asked last, when the node has joined and any handover is over.
-func (a *Archive) sharesIDWithPeer(ctx context.Context, e *entry) bool {
-	r := a.table.recordOf(e)
-	if a.cfg.Store != nil || !r.Interrupted {
-		return false
+// findSharedIDs marks the interrupted recordings that have continued on another node, which get a new
+// ID. It keeps asking until ctx is done, because that node may be down.
+func (a *Archive) findSharedIDs(ctx context.Context) {
+	for delay := minSharedIDDelay; retry.Sleep(ctx, delay) == nil; delay = min(2*delay, maxRetryDelay) {
+		// Until a recording has settled, the node that handed it over may still have its ID.
+		for _, r := range a.table.records(func(e *entry) bool { return e.Interrupted && e.Recovers == "" && !e.Unannounced }) {
+			isHeld, err := a.cfg.isHeldElsewhere(ctx, r.ID)
+			if err != nil {
+				break
+			}
+			a.table.change(func() {
+				if e := a.table.entries[r.ID]; e != nil && isHeld {
+					e.sharesID, a.table.active[e] = true, true
+				}
+			})
+		}
 	}
-	isHeld, err := a.cfg.isHeldElsewhere(ctx, r.ID)
-	return err == nil && isHeld
 }
 
 // keepSeparately gives a recording a new ID, under which its remaining jobs run.

@@ -104,12 +104,9 @@ func (a *Archive) fail(e *entry, err error) {
 
 // settle cleans up a recording and marks its state as announced, after which it needs
 // no more jobs.
-func (a *Archive) settle(ctx context.Context, e *entry) error {
+func (a *Archive) settle(_ context.Context, e *entry) error {
 	if a.table.recordOf(e).Adopted { // the catalog serves it again
 		return a.table.remove(e)
-	}
-	if a.sharesIDWithPeer(ctx, e) {
-		return a.keepSeparately(e, storedState{})
 	}
 	if err := a.table.removeObsoleteFiles(e); err != nil {
 		return err

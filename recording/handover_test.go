@@ -281,10 +281,13 @@ func TestRestoredStartOfAMovedRecordingGetsANewID(t *testing.T) {
 		older := n[0].snapshot()
 		b.move(n[0], n[1])
 		b.wantSeamless(n, n[1], id, "n1", "n2")
+		var isHolderUp atomic.Bool
 		restored := b.node("restored", withDir(older), func(c *recording.Config) {
-			c.HeldElsewhere = func(_ context.Context, id string) (bool, error) { return n[1].Holds(id), nil }
+			c.HeldElsewhere = func(_ context.Context, id string) (bool, error) { return isHolderUp.Load() && n[1].Holds(id), nil }
 		})
 		b.after(time.Minute)
+		isHolderUp.Store(true)
+		b.after(2 * time.Minute)
 		list := restored.List(room)
 		if len(list) != 1 || list[0].ID == id || list[0].Recovers != id || list[0].State != recording.Ready {
 			b.Fatalf("got %+v, want one ready recording that recovers %s", list, id)

@@ -22,6 +22,7 @@ const (
 	jobCompose    job = "compose"
 	jobTransfer   job = "give"
 	jobDiscard    job = "discard"
+	jobSeparate   job = "separate"
 	jobSettle     job = "settle"
 	jobDropBackup job = "drop-backup"
 )
@@ -53,6 +54,8 @@ func (a *Archive) worker(j job) (do func(context.Context, *entry) error, concurr
 		return a.transfer, 16
 	case jobDropBackup:
 		return a.dropBackup, 4
+	case jobSeparate:
+		return func(_ context.Context, e *entry) error { return a.keepSeparately(e, storedState{}) }, 1
 	case jobDiscard:
 		return func(_ context.Context, e *entry) error { return a.table.remove(e) }, 4
 	default:
@@ -88,6 +91,8 @@ func (s *scheduler) nextJob(e *entry, now time.Time) job {
 	case awaits:
 	case e.State == moving:
 		return jobTransfer
+	case e.sharesID:
+		return jobSeparate
 	case e.State == Finishing, e.State == Failed && e.Bytes > 0:
 		return jobFinish
 	case (e.State == Uploading || e.Unsynced && s.cfg.inStore(&e.Manifest)) && s.cfg.Store != nil:

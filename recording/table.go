@@ -50,6 +50,7 @@ type entry struct {
 	unreadable bool
 
 	record
+	sharesID   bool               // see findSharedIDs
 	recorder   *recorder.Recorder // nil before the recording starts and after it ends
 	stopping   bool               // the recorder was asked to stop
 	saveQueued bool               // see Archive.queueSave

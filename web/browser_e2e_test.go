@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,8 @@ import (
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // waitTimeout guards every wait against hanging. It is not a performance limit.
@@ -56,6 +59,12 @@ func newBrowser(t *testing.T) context.Context {
 		chromedp.Flag("host-resolver-rules", "MAP insecure.test 127.0.0.1"),
 		chromedp.WindowSize(1280, 800),
 	)
+	if os.Geteuid() == 0 { // Chromium would raise its own priority and starve the tests of other packages
+		setpriv := testenv.Tool(t, "setpriv")
+		options = append(options, chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
+			cmd.Path, cmd.Args = setpriv, append([]string{setpriv, "--bounding-set=-sys_nice", cmd.Path}, cmd.Args[1:]...)
+		}))
+	}
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
