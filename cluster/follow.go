@@ -32,7 +32,7 @@ type feedClient struct {
 	discovery *discovery
 	transport http.RoundTripper
 	clusterID func() string
-	refuses   func(context.Context, nodeAddress) bool // see Node.refusesLeader
+	refuses   func(context.Context, nodeAddress, []greeting) bool // see Node.refusesLeader
 }
 
 // run asks other nodes for the leader whenever raft knows none, which is always
@@ -63,7 +63,7 @@ func (c *feedClient) run(ctx context.Context) {
 		}
 		r := c.discovery.greetAll(ctx, logged)
 		leader, source := c.selectSource(r.seen)
-		if leader.Voter != "" && c.refuses(ctx, leader) {
+		if leader.Voter != "" && c.refuses(ctx, leader, r.seen) {
 			leader = nodeAddress{}
 		}
 		if c.view.disk.hung.Load() || c.view.raftHasLeader() || leader.Voter != "" && !c.view.isRaftServer() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -67,7 +68,7 @@ func (n *Node) leaveIfAheadOf(voter string) {
 // refusesLeader reports whether a leader that only greetings name lacks this node's history. A voter
 // then waits instead of leaving, because that leader may have been restored to a time with fewer
 // voters, and this node's majority may yet start and outvote it.
-func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress) bool {
+func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress, seen []greeting) bool {
 	if refused := n.view.refusedLeader.Load(); refused != nil && *refused == leader.Voter {
 		return true
 	}
@@ -77,8 +78,9 @@ func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress) bool {
 	}
 	missing, err := n.findMissing(ctx, leader.Voter, nil, required)
 	switch {
-	case err != nil:
-		return n.view.refusedLeader.Load() != nil
+	case err != nil: // an older or unreachable leader cannot be asked, but another one is asked again
+		canAnswer := slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter == leader.Voter && g.Requires.Index != 0 })
+		return canAnswer || n.view.refusedLeader.Load() != nil
 	case missing == 0:
 		n.view.refusedLeader.Store(nil)
 		return false

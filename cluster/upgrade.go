@@ -136,7 +136,7 @@ func (n *Node) isFromOldPeer(r *http.Request) bool {
 func (n *Node) refuseOldPeers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case !n.isFromOldPeer(r):
+		case !n.isFromOldPeer(r), r.URL.Path == registryPath+"history": // a peer compares before it writes
 			next.ServeHTTP(w, r)
 		case r.URL.Path == registryPath+"write":
 			// The peer reports a refused command, but would retry an HTTP error forever.
