@@ -24,11 +24,12 @@ const (
 // an encoder produces nothing during DTX, a mute or a publisher's absence.
 type AudioPacer struct {
 	Progress
-	write   func(*frames.Track, AudioFrame)
-	late    func(time.Duration) // is told of packets whose place silence has taken
-	track   *frames.Track       // of the last packet
-	end     time.Duration       // of what has been written
-	expired time.Duration       // the end of the last silence for overdue packets
+	write    func(*frames.Track, AudioFrame)
+	late     func(time.Duration) // is told of packets whose place silence has taken
+	track    *frames.Track       // of the last packet
+	end      time.Duration       // of what has been written
+	expired  time.Duration       // the end of the last silence for overdue packets
+	dropping bool                // the last packet was dropped
 }
 
 // NewAudioPacer returns a pacer that passes its frames to write. late gets the duration of each
@@ -53,7 +54,9 @@ func (p *AudioPacer) Push(track *frames.Track, data []byte, at, arrived, now tim
 	}
 	p.track = track
 	p.Advance(at+duration, arrived, now)
-	if at < p.end-tolerance {
+	// A correction continues to the nearest frame. At the edge of the tolerance, jitter would cause another.
+	p.dropping = at < p.end-tolerance || p.dropping && at < p.end-duration/2
+	if p.dropping {
 		if at < p.expired { // otherwise the publisher's clock is fast
 			p.late(duration)
 		}
