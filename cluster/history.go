@@ -49,8 +49,8 @@ func (n *Node) lastApplied() entryDigest {
 }
 
 // watchHistory compares this node's history with the leader's after each change of the state or
-// the leader, until ctx is done. Raft and feeds may have appended a restored leader's entries by then,
-// so each comparison includes the last command of the previous one.
+// the leader, until ctx is done. If the checks of historygate.go got no answer, a restored leader's
+// entries may have been applied by then, so each comparison includes the last command of the previous one.
 func (n *Node) watchHistory(ctx context.Context) {
 	confirmed := n.unchecked // checkHistory may have got no answer
 	for {
