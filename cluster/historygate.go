@@ -11,7 +11,7 @@ import (
 
 // Applying an entry of another history can delete video, so histories are compared before any entry
 // is sent: by a leader for each raft connection, and by a follower for each feed. watchHistory
-// covers older nodes, and comparisons that got no answer.
+// covers the comparisons that got no answer.
 
 var errPeerAhead = fmt.Errorf("%w: it has changes that this leader lacks", errWrongPeer)
 
