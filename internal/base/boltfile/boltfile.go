@@ -36,6 +36,11 @@ func Guard(fn func() error) (err error) {
 // Open opens or creates a file, and waits up to lockTimeout for its lock. The error is
 // ErrInUse, ErrDamaged or an error of the system.
 func Open(path string, lockTimeout time.Duration) (*bbolt.DB, error) {
+	if !CanRenameOpen {
+		if err := checkFreelist(path); err != nil {
+			return nil, err
+		}
+	}
 	return open(path, lockTimeout, os.OpenFile)
 }
 
