@@ -153,9 +153,11 @@ func (v *Viewer) handleReport(r receptionReport, now time.Time) {
 	if s.kind != "video" {
 		return
 	}
-	v.stats.LossFraction = float64(r.fractionLost) / 256
-	if l := v.link; l != nil {
-		l.input.Reported, l.input.Loss = true, int64(r.fractionLost)*1000/256
+	if loss, ok := v.loss.add(r, now.Sub(v.start)); ok {
+		v.stats.LossFraction = loss
+		if l := v.link; l != nil {
+			l.input.Reported, l.input.Loss = true, int64(loss*1000)
+		}
 	}
 	if s.current != nil && s.current.format.ClockRate > 0 {
 		v.stats.Jitter = rtptime.Duration32(r.jitter, s.current.format.ClockRate)

@@ -49,6 +49,7 @@ type Viewer struct {
 	rtcpIn  incomingRTCP       // set and cleared with rtpOut
 	stopped bool               // permanently
 	repair  repairBudget       // limits retransmissions
+	loss    reportedLoss       // of the video
 	twcc    uint16             // next transport-wide sequence number
 	reports uint16             // periodic reports so far
 	link    *link              // nil without Adapt
@@ -217,7 +218,7 @@ type ViewerStats struct {
 	NACKs            uint64 // sequence numbers requested
 	KeyframeRequests uint64
 	Refused          uint64        // RTCP datagrams that could not be decrypted or parsed
-	LossFraction     float64       // video, of the last receiver report, 0 to 1
+	LossFraction     float64       // video, of the latest receiver reports, 0 to 1
 	Lost             uint64        // cumulative over the streams, from receiver reports
 	Jitter           time.Duration // of the last video receiver report
 	RTT              time.Duration // 0 if unknown
