@@ -175,7 +175,11 @@ func (l *sendLog) process(f transportFeedback, arrived func(sent, arrival time.D
 	for _, d := range delays[:min(r.received, delaySamples)] {
 		minDelay = min(minDelay, d)
 	}
-	r.queued = max(0, minDelay-l.base-jitter/2)
+	// The fastest of several packets rarely has more than half of the jitter. A few may all be slow.
+	if r.received >= delaySamples {
+		jitter /= 2
+	}
+	r.queued = max(0, minDelay-l.base-jitter)
 	if span := l.lastArrival - start; span >= 5*time.Millisecond {
 		r.acknowledged = float64(bytes-first) * 8 / span.Seconds()
 	}
