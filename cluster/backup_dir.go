@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 )
 
 const (
@@ -136,12 +138,12 @@ func copyBolt(from, to string) error {
 	if err != nil {
 		return err
 	}
-	before, err := readMeta(source)
+	before, size, err := boltfile.LastTransaction(source)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w: %s: %w", ErrDamaged, from, err), target.Close())
 	}
-	_, err = io.Copy(target, io.LimitReader(source, int64(before.pages*before.pageSize)))
-	after, metaErr := readMeta(source)
+	_, err = io.Copy(target, io.LimitReader(source, size))
+	after, _, metaErr := boltfile.LastTransaction(source)
 	if err := errors.Join(err, target.Close()); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 )
 
 // Config configures a Node.
@@ -148,7 +149,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if path := n.store.db.Path(); !hasBothMetaPages(path) {
+	if path := n.store.db.Path(); !boltfile.HasBothMetaPages(path) {
 		n.log.Warn("a meta page of the registry log is unreadable: the last write may be lost", "file", path)
 	}
 	if cfg.Port != nil {

@@ -1,5 +1,5 @@
-// Package boltfile turns the panics and memory faults that a damaged file causes in bbolt
-// into errors.
+// Package boltfile finds damage in bbolt files, and turns the panics and memory faults that it
+// causes in bbolt into errors.
 package boltfile
 
 import (
@@ -42,6 +42,34 @@ func Open(path string, lockTimeout time.Duration) (*bbolt.DB, error) {
 		}
 	}
 	return open(path, lockTimeout, os.OpenFile)
+}
+
+// checkFreelist returns ErrDamaged if the file's list of free pages is. Opening it for writing would
+// panic and leave it mapped, and Windows does not delete a mapped file. Other faults are left to open.
+func checkFreelist(path string) error {
+	var file *os.File
+	err := Guard(func() error {
+		db, err := bbolt.Open(path, 0, &bbolt.Options{
+			ReadOnly: true, Timeout: time.Nanosecond, // the lock keeps writers out
+			OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+				file, err = os.OpenFile(name, flag, mode) //nolint:gosec // the caller opens this database
+				return file, err
+			},
+		})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = db.Close() }() // it is only read
+		info, err := file.Stat()
+		if err == nil {
+			_, err = newPageChecker(file, info.Size())
+		}
+		return err
+	})
+	if errors.Is(err, errPages) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return nil
 }
 
 func open(path string, lockTimeout time.Duration, openFile func(string, int, os.FileMode) (*os.File, error)) (db *bbolt.DB, err error) {

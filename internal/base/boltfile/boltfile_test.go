@@ -40,6 +40,20 @@ func TestOpenClosesFileAfterPanic(t *testing.T) {
 	}
 }
 
+func TestCheckFreelist(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file.db")
+	must(t, checkFreelist(path)) // a new database
+	content := sample(t, true)
+	must(t, os.WriteFile(path, content, 0o600))
+	must(t, checkFreelist(path))
+
+	clear(content[2048:]) // all but the meta pages
+	must(t, os.WriteFile(path, content, 0o600))
+	if err := checkFreelist(path); !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %v, want %v", err, ErrDamaged)
+	}
+}
+
 func TestOpenErrors(t *testing.T) {
 	dir := t.TempDir()
 	db, err := Open(filepath.Join(dir, "locked"), time.Nanosecond)

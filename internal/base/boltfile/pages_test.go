@@ -1,4 +1,4 @@
-package cluster
+package boltfile
 
 import (
 	"bytes"
@@ -95,11 +95,11 @@ func readAll(tb testing.TB, path string) {
 func TestCheckPages(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		b := sample(t, keep)
-		if err := checkReader(bytes.NewReader(b), int64(len(b))); err != nil {
+		if err := CheckPages(bytes.NewReader(b), int64(len(b))); err != nil {
 			t.Errorf("free list kept %t: %v", keep, err)
 		}
 		half := b[:len(b)/2]
-		if err := checkReader(bytes.NewReader(half), int64(len(half))); err == nil {
+		if err := CheckPages(bytes.NewReader(half), int64(len(half))); err == nil {
 			t.Errorf("free list kept %t: half a file passes", keep)
 		}
 	}
@@ -127,7 +127,7 @@ func TestDamagedPagesNeverReachBbolt(t *testing.T) {
 				clear(b[at : at+n])
 			}
 		}
-		if checkReader(bytes.NewReader(b), int64(len(b))) != nil {
+		if CheckPages(bytes.NewReader(b), int64(len(b))) != nil {
 			continue
 		}
 		passed++
@@ -147,7 +147,7 @@ func FuzzPages(f *testing.F) {
 	f.Add(sample(f, true))
 	path := filepath.Join(f.TempDir(), "fuzz.db")
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) == 0 || checkReader(bytes.NewReader(b), int64(len(b))) != nil {
+		if len(b) == 0 || CheckPages(bytes.NewReader(b), int64(len(b))) != nil {
 			return
 		}
 		if err := os.WriteFile(path, b, 0o600); err != nil {
