@@ -120,8 +120,9 @@ func TestE2EAnalyticsCharts(t *testing.T) {
 	// The bad link's viewer is a phone, so that the summary by device tells the two apart.
 	bad := watch(gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{UserAgent: phone}), gatewaytest.PageOptions{Light: true, Via: link})
 	bad.WaitWidth(harness.HighLayer)
-	bad.Until(harness.Inbound("video", "framesDecoded") + " > 60") // the audience is counted at whole seconds
-	good.Visit("about:blank")                                      // before a busy machine can make it change its layer
+	bad.Until(harness.Inbound("video", "framesDecoded") + " > 60")
+	harness.Pause(t, 2*time.Second) // those frames may be the cache in fast motion, and the audience is counted at whole seconds
+	good.Visit("about:blank")       // before a busy machine can make it change its layer
 	frozen := disturbViewer(t, node.URL, bad, link)
 	bad.Visit("about:blank")
 	publisher.Close()
