@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -59,11 +58,8 @@ func newBrowser(t *testing.T) context.Context {
 		chromedp.Flag("host-resolver-rules", "MAP insecure.test 127.0.0.1"),
 		chromedp.WindowSize(1280, 800),
 	)
-	if os.Geteuid() == 0 { // Chromium would raise its own priority and starve the tests of other packages
-		setpriv := testenv.Tool(t, "setpriv")
-		options = append(options, chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
-			cmd.Path, cmd.Args = setpriv, append([]string{setpriv, "--bounding-set=-sys_nice", cmd.Path}, cmd.Args[1:]...)
-		}))
+	if os.Geteuid() == 0 {
+		options = append(options, chromedp.ModifyCmdFunc(testenv.KeepPriority(t)))
 	}
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(cancel)

@@ -19,6 +19,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/sluicemedia/sluice/internal/base/hlsjs"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 //go:embed probe.js
@@ -78,10 +79,9 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 		options = append(options, chromedp.Flag("ignore-certificate-errors-spki-list", strings.Join(o.Certificates, ",")))
 	}
 	if os.Geteuid() == 0 || o.Namespace != nil {
-		setpriv := Tool(t, "setpriv")
+		keepPriority := testenv.KeepPriority(t)
 		options = append(options, chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
-			// With root's privilege, Chromium raises its own priority and starves all other processes.
-			cmd.Path, cmd.Args = setpriv, append([]string{setpriv, "--bounding-set=-sys_nice", cmd.Path}, cmd.Args[1:]...)
+			keepPriority(cmd)
 			if o.Namespace != nil {
 				// The browser is controlled through a pipe, which works across namespaces.
 				inside := o.Namespace.Command(context.Background(), cmd.Path, cmd.Args[1:]...)
