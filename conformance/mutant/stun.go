@@ -94,10 +94,11 @@ func (d *datagram) rewrite(username, pwd string, drop ...stun.AttrType) {
 	}
 }
 
-// check sends a connectivity check to the client, which a lite server never does.
+// check sends a connectivity check to the client, which a lite server never does. Its tiebreaker
+// is zero, so the client wins a role conflict. If it lost, nobody would nominate a pair.
 func (l *leg) check(f sessionState, role stun.AttrType) {
 	out, err := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(f.remoteUfrag+":"+f.ufrag),
-		stun.RawAttribute{Type: role, Value: []byte("tiebreak")}, stun.NewShortTermIntegrity(f.remotePwd), stun.Fingerprint)
+		stun.RawAttribute{Type: role, Value: make([]byte, 8)}, stun.NewShortTermIntegrity(f.remotePwd), stun.Fingerprint)
 	if err == nil {
 		l.toClient(out.Raw)
 	}
