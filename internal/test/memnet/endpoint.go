@@ -29,6 +29,7 @@ type endpoint struct {
 // awaitPacket waits until the first packet has arrived and isOpen returns true.
 func (e *endpoint) awaitPacket(isOpen func() bool) error {
 	for {
+		now := time.Now()
 		var due time.Time
 		if len(e.inbox) > 0 {
 			due = e.inbox[0].due
@@ -41,7 +42,7 @@ func (e *endpoint) awaitPacket(isOpen func() bool) error {
 		case hasCome(due) && isOpen():
 			return nil
 		}
-		e.network.wait(e.changed.next(), due, e.readDeadline)
+		e.network.wait(now, e.changed.next(), due, e.readDeadline)
 	}
 }
 

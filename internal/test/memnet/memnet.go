@@ -120,17 +120,18 @@ func (s *signal) notify() {
 }
 
 // wait releases n.mu until changed is closed, a path reopens, or the first of the times
-// that are still ahead has come.
-func (n *Network) wait(changed <-chan struct{}, times ...time.Time) {
-	var first time.Duration
+// after checked has come. The caller reads checked before it tests those times, because outside a
+// bubble one may come between that test and the wait.
+func (n *Network) wait(checked time.Time, changed <-chan struct{}, times ...time.Time) {
+	var first time.Time
 	for _, at := range times {
-		if d := time.Until(at); d > 0 && (first == 0 || d < first) {
-			first = d
+		if at.After(checked) && (first.IsZero() || at.Before(first)) {
+			first = at
 		}
 	}
 	var timeout <-chan time.Time
-	if first > 0 {
-		timer := time.NewTimer(first)
+	if !first.IsZero() {
+		timer := time.NewTimer(time.Until(first))
 		defer timer.Stop()
 		timeout = timer.C
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 const (
@@ -135,4 +137,16 @@ func TestDatagramLoss(t *testing.T) {
 			t.Errorf("got %v, want net.ErrClosed", err)
 		}
 	})
+}
+
+// On a real clock, a time can come between the check for it and the wait.
+func TestDeadlineIsNotMissedOutsideABubble(t *testing.T) {
+	socket := must(New(0).Outside().ListenUDP(netip.AddrPort{}))
+	defer time.AfterFunc(testwait.HangGuard, func() { socket.Close() }).Stop()
+	for d := time.Duration(0); d < 5*time.Microsecond; d += 10 * time.Nanosecond {
+		_ = socket.SetReadDeadline(time.Now().Add(d))
+		if _, _, err := socket.ReadFrom(nil); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("a deadline in %v: got %v, want os.ErrDeadlineExceeded", d, err)
+		}
+	}
 }

@@ -44,9 +44,9 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	defer n.mu.Unlock()
 	at, err := parseAddress(address)
 	for start := time.Now(); err == nil; err = ctx.Err() {
-		l := n.listeners[at]
+		l, now := n.listeners[at], time.Now()
 		if l == nil || h.crashed {
-			n.wait(ctx.Done(), time.Now().Add(latency))
+			n.wait(now, ctx.Done(), now.Add(latency))
 			err = os.NewSyscallError("connect", syscall.ECONNREFUSED)
 			break
 		}
@@ -55,7 +55,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 		if hasCome(opened) && !p.isCutEitherWay() {
 			return l.connect(h), nil
 		}
-		n.wait(ctx.Done(), opened)
+		n.wait(now, ctx.Done(), opened)
 	}
 	return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 }
@@ -87,7 +87,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	n := l.host.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for ; !l.closed; n.wait(l.changed.next()) {
+	for ; !l.closed; n.wait(time.Now(), l.changed.next()) {
 		if len(l.backlog) > 0 {
 			c := l.backlog[0]
 			l.backlog = l.backlog[1:]
@@ -165,6 +165,7 @@ func (c *conn) Write(b []byte) (int, error) {
 // awaitRoom waits until the peer's inbox is not full.
 func (c *conn) awaitRoom() error {
 	for {
+		now := time.Now()
 		switch {
 		case c.err != nil:
 			return c.err
@@ -175,7 +176,7 @@ func (c *conn) awaitRoom() error {
 		case c.peer.size < bufferSize:
 			return nil
 		}
-		c.network.wait(c.changed.next(), c.writeDeadline)
+		c.network.wait(now, c.changed.next(), c.writeDeadline)
 	}
 }
 
