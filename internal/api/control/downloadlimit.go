@@ -3,11 +3,11 @@ package control
 import (
 	"context"
 	"net/http"
-	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/record"
@@ -18,20 +18,24 @@ var errTooManyDownloads = problem.Newf("overloaded", "The node has too many down
 // downloadLimiter limits the downloads of recordings. Each holds a file descriptor, for its file or
 // its connection to the store, which running recordings and the registry need too.
 type downloadLimiter struct {
-	open chan struct{} // a semaphore, which also counts evicted downloads until they end
+	open     chan struct{} // a semaphore, which also counts evicted downloads until they end
+	tenantOf func(room string) string
 
 	mu       sync.Mutex // guards the rest
+	arrivals uint64
 	count    int
-	bySubnet map[netip.Addr][]*download // oldest first
+	shares   fairshare.Shares
+	byHolder map[fairshare.Holder][]*download // oldest first
 }
 
 type download struct {
-	subnet netip.Addr
+	holder fairshare.Holder // the address, with the tenant and room of the recording; a signed URL names no caller
 	cancel context.CancelFunc
+	number uint64 // in the order of arrival
 }
 
-func newDownloadLimiter(limit int) *downloadLimiter {
-	return &downloadLimiter{open: make(chan struct{}, limit), bySubnet: map[netip.Addr][]*download{}}
+func newDownloadLimiter(limit int, tenantOf func(room string) string) *downloadLimiter {
+	return &downloadLimiter{open: make(chan struct{}, limit), tenantOf: tenantOf, byHolder: map[fairshare.Holder][]*download{}}
 }
 
 // limit runs serve as a download. An eviction ends the request's context and fails a blocked write.
@@ -39,7 +43,7 @@ func (l *downloadLimiter) limit(serve recordingHandler) recordingHandler {
 	return func(w http.ResponseWriter, r *api.Request, found record.Found) error {
 		evicted, evict := context.WithCancel(context.WithoutCancel(r.Context()))
 		defer evict()
-		d := &download{r.Subnet(), evict}
+		d := &download{holder: fairshare.Holder{Subnet: r.Subnet(), Credential: l.tenantOf(found.Room), Identity: found.Room}, cancel: evict}
 		if !l.admit(d) {
 			return errTooManyDownloads
 		}
@@ -59,28 +63,29 @@ func (l *downloadLimiter) limit(serve recordingHandler) recordingHandler {
 	}
 }
 
-// admit counts a download. At the limit it evicts the newest one of the subnet that has the most,
-// and returns false unless that has more than the subnet of d would have.
+// admit counts a download. At the limit it evicts the newest one of those with the largest share,
+// and returns false if that is d.
 func (l *downloadLimiter) admit(d *download) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.count >= cap(l.open) {
-		var most []*download
-		for _, downloads := range l.bySubnet {
-			if len(downloads) > len(most) {
-				most = downloads
-			}
-		}
-		if len(most) <= len(l.bySubnet[d.subnet])+1 {
-			return false
-		}
-		victim := most[len(most)-1]
-		victim.cancel()
-		l.removeLocked(victim)
-	}
-	l.bySubnet[d.subnet] = append(l.bySubnet[d.subnet], d)
+	l.arrivals++
+	d.number = l.arrivals
+	l.byHolder[d.holder] = append(l.byHolder[d.holder], d)
+	l.shares.Add(d.holder)
 	l.count++
-	return true
+	if l.count <= cap(l.open) {
+		return true
+	}
+	victim, largest := d, l.shares.Of(d.holder)
+	for holder, downloads := range l.byHolder {
+		newest, share := downloads[len(downloads)-1], l.shares.Of(holder)
+		if share > largest || share == largest && newest.number > victim.number {
+			victim, largest = newest, share
+		}
+	}
+	victim.cancel()
+	l.removeLocked(victim)
+	return victim != d
 }
 
 func (l *downloadLimiter) remove(d *download) {
@@ -90,15 +95,16 @@ func (l *downloadLimiter) remove(d *download) {
 }
 
 func (l *downloadLimiter) removeLocked(d *download) {
-	downloads := l.bySubnet[d.subnet]
+	downloads := l.byHolder[d.holder]
 	i := slices.Index(downloads, d)
 	if i < 0 { // it was evicted
 		return
 	}
 	l.count--
+	l.shares.Remove(d.holder)
 	if len(downloads) == 1 {
-		delete(l.bySubnet, d.subnet)
+		delete(l.byHolder, d.holder)
 	} else {
-		l.bySubnet[d.subnet] = slices.Delete(downloads, i, i+1)
+		l.byHolder[d.holder] = slices.Delete(downloads, i, i+1)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/dvrseries"
 	"github.com/sluicemedia/sluice/internal/room/record"
 	"github.com/sluicemedia/sluice/recording"
 )
@@ -34,7 +35,8 @@ type Recordings struct {
 // Routes returns the routes of recordings.
 func (h *Recordings) Routes() []api.Route {
 	const inRoom, byID = "/v1/rooms/:room/recordings", "/v1/recordings/:recording"
-	downloads := newDownloadLimiter(resource.FileLimit() / 8) // half of what connections leave
+	tenantOf := func(room string) string { return dvrseries.TenantOf(h.Locate.Node.Registry, room) }
+	downloads := newDownloadLimiter(resource.FileLimit()/8, tenantOf) // half of what connections leave
 	return []api.Route{
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
 		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
