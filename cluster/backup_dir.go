@@ -72,6 +72,28 @@ func BackupDir(ctx context.Context, dir, tempDir string, w io.Writer) (err error
 	return n.Backup(func(int64) io.Writer { return w })
 }
 
+// HasDiverged reports whether the node in dir has left its cluster, because it has changes that the
+// leader lacks. It uses dir and tempDir like [BackupDir].
+func HasDiverged(dir, tempDir string) (_ bool, err error) {
+	work, err := os.MkdirTemp(tempDir, "registry-")
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	copied := filepath.Join(work, logFile)
+	switch err := copyBolt(filepath.Join(dir, logFile), copied); {
+	case errors.Is(err, errChanged): // a node that has left receives no entries
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	store, err := openLogStore(copied, nil)
+	if err != nil {
+		return false, err
+	}
+	return store.has(divergedKey), store.Close()
+}
+
 // copyLog copies the log, and then the snapshots. In that order, the newest snapshot covers every
 // entry that the node has removed from the log.
 func copyLog(ctx context.Context, from, to string) error {

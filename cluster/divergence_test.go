@@ -81,6 +81,11 @@ func testNodeAheadOfRestoredMajority(t *testing.T, sameTerm bool, laterWrites in
 	}
 
 	stopAll()
+	for _, s := range nodes {
+		if got, err := HasDiverged(s.dir, t.TempDir()); err != nil || got != (s == ahead) {
+			t.Errorf("%s: HasDiverged returned %t and %v, want %t", s.name, got, err, s == ahead)
+		}
+	}
 	if err := Recover(ahead.dir); err != nil {
 		t.Fatal(err)
 	}

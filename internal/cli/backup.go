@@ -35,6 +35,9 @@ func (c *backupCmd) run(ctx context.Context, stdout, stderr io.Writer) error {
 	}
 	_, err = fmt.Fprintf(stdout, "Wrote %s with the registry (rooms: %d, revocations: %d), the configuration and its key files. Keep it secret.\n%s\n",
 		c.Output, summary.Rooms, summary.Revocations, noVideoNotice)
+	if err == nil && summary.Diverged {
+		_, err = fmt.Fprintln(stderr, "warning: this node has left its cluster, because it has changes that the leader lacks. The leader's own changes are not in this backup, so back up the leader too.")
+	}
 	if err == nil && !authenticates(&c.Config) {
 		_, err = fmt.Fprintln(stderr, "warning: these settings have no authentication. If the node has, repeat the backup with its --config, flags and environment.")
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"go.etcd.io/bbolt"
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -64,6 +67,27 @@ func backUp(t *testing.T, flags ...string) string {
 		t.Fatalf("got %v, %v, want a file that only its owner can read", info, err)
 	}
 	return path
+}
+
+func TestBackupWarnsOfADivergedRegistry(t *testing.T) {
+	initWith(t, "")
+	stopNode(t, startConfigured(t))
+	if got := sluice(t, "backup", "--config", initConfig, "-o", "before.tar.gz").expect(t, 0); got.stderr != "" {
+		t.Errorf("got %q, want no warning", got.stderr)
+	}
+
+	// The tests of package cluster show that a diverged node leaves this mark.
+	log, err := bbolt.Open(filepath.Join("sluice-data", "registry", "log.db"), 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = log.Update(func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("stable")).Put([]byte("SluiceDiverged"), make([]byte, 8))
+	})
+	if err := errors.Join(err, log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	sluice(t, "backup", "--config", initConfig, "-o", "after.tar.gz").expect(t, 0, "Wrote", "warning: this node has left its cluster")
 }
 
 func TestRestoredNodeHasTheSameKeys(t *testing.T) {

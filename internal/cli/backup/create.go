@@ -64,6 +64,10 @@ func Create(ctx context.Context, cfg *gateway.Config, work string) (path string,
 	if err != nil {
 		return "", nil, fmt.Errorf("verify the backup: %w", err)
 	}
+	summary.Diverged, err = cluster.HasDiverged(registry, work)
+	if err != nil {
+		return "", nil, fmt.Errorf("read %s: %w", registry, err)
+	}
 	return path, summary, nil
 }
 

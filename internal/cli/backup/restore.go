@@ -27,6 +27,8 @@ type Summary struct {
 	Moves   []Move
 	// Suspended has the lines of the configuration that were turned into comments.
 	Suspended []string
+	// Diverged is set by Create if the node has left its cluster.
+	Diverged bool
 }
 
 // Restore restores the backup at path into dir, which must hold nothing but that file. After an
@@ -98,7 +100,7 @@ func stage(ctx context.Context, path, staging string) (*Summary, error) {
 		return nil, err
 	}
 	suspended, err := suspendRetention(filepath.Join(staging, nodeDir), cfg)
-	return &Summary{restored, m.Created, cfg, m.Moves, suspended}, errors.Join(err, ctx.Err())
+	return &Summary{BackupSummary: restored, Created: m.Created, Config: cfg, Moves: m.Moves, Suspended: suspended}, errors.Join(err, ctx.Err())
 }
 
 // suspendRetention turns the limits on recordings into comments, and returns their lines. They may
