@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
@@ -58,7 +57,7 @@ func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Gr
 	}
 	until, expiryErr := secretExpiry(now, expires)
 	invite = Invite{
-		ID: strings.ToLower(rand.Text()[:12]), Name: name, Creator: creator.Identity, Grants: intersect(allowed, grants),
+		Name: name, Creator: creator.Identity, Grants: intersect(allowed, grants),
 		Created: now, Expires: until,
 	}
 	if err := CheckDisplayed("name", name); err != nil {
@@ -72,7 +71,7 @@ func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Gr
 	case len(s.registry.Entries(inviteTable, inviteKey(room, ""), "", maxInvites)) >= maxInvites:
 		return invite, "", errTooManyInvites
 	}
-	secret = invite.ID + "." + rand.Text()
+	invite.ID, secret = newGuestSecret()
 	sum := sha256.Sum256([]byte(secret))
 	invite.Digest = sum[:]
 	return invite, secret, nil

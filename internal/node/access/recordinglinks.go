@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
@@ -49,7 +48,7 @@ func (s *RecordingLinks) Create(ctx context.Context, creator Principal, room, re
 	if err := CheckDisplayed("name", name); err != nil {
 		return link, "", err
 	}
-	link = RecordingLink{ID: strings.ToLower(rand.Text()[:12]), Recording: recording, Room: room, Name: name, Creator: creator.Identity, Created: time.Now().UTC()}
+	link = RecordingLink{Recording: recording, Room: room, Name: name, Creator: creator.Identity, Created: time.Now().UTC()}
 	link.Expires, err = secretExpiry(link.Created, expires)
 	if err != nil {
 		return link, "", err
@@ -60,7 +59,7 @@ func (s *RecordingLinks) Create(ctx context.Context, creator Principal, room, re
 	if err := s.authority.Storage.checkSettings(creator, room, auth.Record); err != nil {
 		return link, "", err
 	}
-	secret = link.ID + "." + rand.Text()
+	link.ID, secret = newGuestSecret()
 	sum := sha256.Sum256([]byte(secret))
 	link.Digest = sum[:]
 	value, err := json.Marshal(link)

@@ -19,14 +19,15 @@ var inviteSyntax = regexp.MustCompile(`\.[A-Z2-7]{26}`)
 // ResemblesInvite reports whether a name may be the secret of an invite, and is better not logged.
 func ResemblesInvite(name string) bool { return inviteSyntax.MatchString(name) }
 
-// IsSecret reports whether a name that a client has sent is a stream key, a static key, or the
-// client's own token. Viewers, webhooks and the log get names, so such a one must be refused.
+// IsSecret reports whether a name that a client has sent is a stream key, a static key, the
+// secret of an invite or a recording link, or the client's own token. Viewers, webhooks and the log
+// get names, so such a one must be refused.
 func (a *Authority) IsSecret(ctx context.Context, name, token string) bool {
 	v := a.verifiers()
 	switch {
 	case name == "":
 		return false
-	case streamKeySyntax.MatchString(name):
+	case streamKeySyntax.MatchString(name), containsGuestSecret(name):
 		return true
 	case v.All == nil: // clients send dummies, such as the room's name
 		return false

@@ -29,6 +29,7 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 		n.CreateRoom(t, admin, fixture.DemoRoomJSON)
 		const static, unknown = "publish-key", "token-of-a-webhook"
 		key, jwt := fixture.Room{T: t, Node: n}.StreamKey().Secret, fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish))
+		invite := fixture.Room{T: t, Node: n}.Invite("{}").Secret
 
 		sdp := fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly)
 		for _, c := range []struct{ method, path, token, body, want string }{
@@ -37,6 +38,7 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 			{"POST", "/whip/demo/" + static, static, sdp, "not-found"},
 			{"POST", "/whip/demo/" + static, key, sdp, "not-found"},
 			{"POST", "/whip/demo/" + static + ".m3u8", jwt, sdp, "not-found"},
+			{"POST", "/whip/demo/" + invite, static, sdp, "not-found"},
 			{"POST", "/whip/" + key, "", sdp, "not-found"},
 			{"POST", "/whip/" + static, static, sdp, "not-found"},
 			{"POST", "/whip/" + jwt, "", sdp, "not-found"},
@@ -62,7 +64,6 @@ func TestSecretInPlaceOfAName(t *testing.T) {
 			}
 		}
 
-		invite := fixture.Room{T: t, Node: n}.Invite("{}").Secret
 		n.Do(t, "GET", "/play/"+invite, nil, "")
 		n.Do(t, "POST", "/whep/"+invite, append(fixture.BearerOf(fixture.Room{T: t, Node: n}.Guest("eve")), "Content-Type", "application/sdp"), sdp)
 

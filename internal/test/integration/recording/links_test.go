@@ -73,6 +73,7 @@ func TestRecordingLinkAccess(t *testing.T) {
 		if want := b.Node.URL() + "/recordings/demo?play=" + id + "#link=" + link.Secret; link.URL != want || link.Expires.Sub(link.Created).Round(time.Minute) != 7*24*time.Hour {
 			t.Errorf("got %+v, want %s for a week", link, want)
 		}
+		b.Call("not-found", "GET", "/play/"+link.Secret, "", "")
 		_, random, _ := strings.Cut(link.Secret, ".")
 		if got := host.Do(200, "GET", linksPath(id), "").Body; !strings.Contains(got, "Guests") || strings.Contains(got, random) {
 			t.Errorf("got the list %s, want the link without its secret", got)
