@@ -253,7 +253,11 @@ func (h *liveSession) isReceiving(publishes bool) bool {
 		timeout = 3 * probeSilence
 	}
 	packets := func() uint32 {
-		st, _ := h.pc.SCTP().Transport().ICETransport().GetSelectedCandidatePairStats()
+		transport := h.pc.SCTP().Transport().ICETransport()
+		if transport.State() == webrtc.ICETransportStateNew { // pion's statistics race with its start
+			return 0
+		}
+		st, _ := transport.GetSelectedCandidatePairStats()
 		return st.PacketsReceived
 	}
 	before, limit := packets(), time.After(timeout)
