@@ -60,7 +60,9 @@ stage.chart = $(GOTEST) -tags=e2e,chart -only-tag=chart ./deploy
 stage.suite = $(GOTEST) -tags=e2e,long,control -only-tag=e2e -p=1 -timeout=60m $(PKG)
 # The release stages repeat the tests of make test at their full sizes.
 stage.release-plain = $(GOTEST) -tags=long -p=1 -timeout=30m -skip=^TestSimulation$$ $(LONG_PLAIN_PKG)
-stage.release-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
+stage.release-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m -skip=^TestJoinBurst$$ $(PKG)
+# A thousand handshakes with the race detector leave no CPU time for a second package.
+stage.release-burst = $(GOTEST) -tags=long $(RACE) -run=^TestJoinBurst$$ ./session
 stage.release-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=60m $(PKG)
 # The e2e tag replaces the synthetic media in this package's tests by real codecs.
 stage.release-recording = $(GOTEST) -tags=e2e -timeout=30m ./recording
@@ -69,7 +71,7 @@ stage.workflows = make workflows
 stage.soak = $(GOTEST) -tags=e2e,long,control,soak -only-tag=soak -p=1 -timeout=120m $(PKG)
 stage.bench-cost = $(GOTEST) -tags=e2e,long,control,bench -only-tag=bench -p=1 -timeout=45m $(PKG)
 LONG_STAGES := long-e2e long-control long-plain long-race
-RELEASE_STAGES := test-platforms release-smoke release-recording release-plain release-race soak
+RELEASE_STAGES := test-platforms release-smoke release-recording release-plain release-race release-burst soak
 
 TESTSUM := .tools/testsum '-figures=^TestE2E|Figures$$' $(if $(RECORD),-record=$(RECORD))
 stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
