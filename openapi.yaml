@@ -1662,7 +1662,13 @@ paths:
       responses:
         "204": { description: The destination was deleted. }
         default: { $ref: "#/components/responses/problem" }
-    options: *options
+    options:
+      tags: [media]
+      summary: CORS preflight
+      security: []
+      parameters:
+        - { name: name, in: path, required: true, schema: { type: string }, description: "Any name, so that a page can read the error of the request itself." }
+      responses: *optionsResponses
   /v1/rooms/{room}/events:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:

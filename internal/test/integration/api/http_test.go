@@ -138,6 +138,7 @@ func TestPreflight(t *testing.T) {
 	for _, path := range []string{
 		"/whip/demo", "/whip/demo/main", "/whep/demo", "/whep/demo/main", "/s/n.none",
 		"/v1/rooms", "/v1/rooms/demo", "/v1/rooms/demo/sessions", "/v1/rooms/demo/sessions/n.none", "/v1/rooms/demo/publications",
+		"/v1/rooms/demo/destinations/not%20valid",
 	} {
 		for _, origin := range []string{"https://example.com", "null"} {
 			resp := n.Do(t, "OPTIONS", path, []string{
