@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -239,9 +240,25 @@ func (o *Owner) closePublishers(owner cluster.Owner) {
 	}
 }
 
+// reannounce restores this node's sessions in a room's log. It leaves out those that closePublishers
+// ends: their publications would replace the live ones of the same name, and then stop.
 func (o *Owner) reannounce(name string) {
 	info, _ := o.sfu.Info(name) // a room that has just ended has no publications
-	o.roomLog.Reannounce(name, o.sessions.List(), info.Publications)
+	sessions := o.sessions.List()
+	if o.wasTakenOver(name) {
+		info.Publications = nil
+		sessions = slices.DeleteFunc(sessions, func(s *session.Session) bool {
+			return s.Labels().Room != name || s.Info().Role == session.RolePublisher
+		})
+	}
+	o.roomLog.Reannounce(name, sessions, info.Publications)
+}
+
+// wasTakenOver reports whether another node owns a room that this node has not given away.
+func (o *Owner) wasTakenOver(name string) bool {
+	owner, owned := o.node.Registry.Owner(name)
+	transferred, _ := o.owned.transferred(owner)
+	return owned && owner.Node != o.node.ID && !transferred
 }
 
 // removeLostSessions removes the sessions of dead or restarted members from the local logs.

@@ -31,6 +31,7 @@ func (w *world) checkInvariants() {
 	}
 	w.checkPast()
 	if w.machines.repair == nil {
+		w.within(registryLimit, "the logs list the publications", w.checkRoomLogs)
 		w.within(registryLimit, "no recording is lost", w.checkRecordings)
 		w.within(registryLimit, "shared recordings reach their participants", w.checkShared)
 	}

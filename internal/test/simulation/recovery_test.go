@@ -190,6 +190,7 @@ func (w *world) freezeOwner(leads bool, d time.Duration) {
 	}
 	w.awaitAgreement(affected)
 	w.pause(2 * time.Second)
+	w.within(registryLimit, "the logs list the publications", w.checkRoomLogs)
 	if got, _ := victim.Registry().Owner(affected.room); d < harmlessFreeze && got != before {
 		w.Errorf("got %+v, want the room to stay at %+v", got, before)
 	}
