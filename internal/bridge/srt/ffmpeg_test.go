@@ -176,7 +176,9 @@ func testReceives(t *testing.T, ffmpeg string) {
 		d, audio := resolver{address: lossyProxy(t, address)}, frametest.OfKind(all, false)
 		_, err := Push(t.Context(), d, remote("", "wrong-passphrase"), audio[0].Format, frametest.H264)
 		wantError(t, err, bridge.ErrUnauthorized)
-		w := must(Push(t.Context(), resolver{address: lossyProxy(t, address)}, remote("streamid=a", passphrase), audio[0].Format, frametest.H264))
+		// With tlpktdrop=0, libsrt can stop responding if a packet is still missing when the latency has passed.
+		query := fmt.Sprint("streamid=a&latency=", maxLatency.Milliseconds())
+		w := must(Push(t.Context(), resolver{address: lossyProxy(t, address)}, remote(query, passphrase), audio[0].Format, frametest.H264))
 		t.Cleanup(func() { w.Close() })
 		for round := range 3 { // the last one displaces what ffmpeg buffers
 			for _, f := range all {
