@@ -12,11 +12,11 @@ import (
 // The secret of an invite or a recording link is ID.RANDOM. The ID is a digest of the rest, so a
 // secret can be told from a similar name without knowing its room or recording. Invites of older
 // releases have a random ID.
-var guestSecretSyntax = regexp.MustCompile(`([a-z2-7]{12})\.([A-Z2-7]{26,})`)
+var guestSecretSyntax = regexp.MustCompile(`([a-z2-7]{12})\.([A-Z2-7]{26})`)
 
 // newGuestSecret returns the ID and the secret of a new invite or recording link.
 func newGuestSecret() (id, secret string) {
-	random := rand.Text()
+	random := rand.Text()[:26] // a later Go may return more than guestSecretSyntax matches
 	id = guestSecretID(random)
 	return id, id + "." + random
 }

@@ -11,6 +11,7 @@ func TestGuestSecretDiffersFromASimilarName(t *testing.T) {
 	for name, want := range map[string]bool{
 		secret:                   true,
 		"cam" + secret + ".m3u8": true,
+		secret + "2":             true,
 		similar + "-" + secret:   true,
 		similar:                  false,
 		id:                       false,
