@@ -120,8 +120,7 @@ func (p Page) WaitWidth(width int) {
 // SelectPublication chooses a publication in the player's menu.
 func (p Page) SelectPublication(name string) {
 	p.Until(fmt.Sprintf(`q('#publications').checkVisibility() && q('#publications [value=%q]')`, name))
-	p.Fill("#publications", name)
-	p.Run(`q('#publications').dispatchEvent(new Event('change'))`, nil)
+	p.Change("#publications", name)
 }
 
 // Press sends a key to the focused element.
@@ -177,6 +176,13 @@ func (p Page) Click(selector string) {
 // Fill sets the value of an element.
 func (p Page) Fill(selector, text string) {
 	p.Run(fmt.Sprintf(`q(%q).value = %q`, selector, text), nil)
+}
+
+// Change sets the value of an element and sends its events. As with a user's input, the page
+// cannot redraw the element in between.
+func (p Page) Change(selector, value string) {
+	p.Run(fmt.Sprintf(`q(%[1]q).value = %[2]q,
+		['input', 'change'].map((type) => q(%[1]q).dispatchEvent(new Event(type, {bubbles: true})))`, selector, value), nil)
 }
 
 // NavigateBy evaluates an expression that leaves the page, and waits for the next one.

@@ -42,8 +42,7 @@ func openAdmin(t *testing.T, url string) adminPage {
 // set changes a field as the user's input does.
 func (p adminPage) set(selector, value string) {
 	p.Until(fmt.Sprintf(`q(%q)?.checkVisibility()`, selector))
-	p.Fill(selector, value)
-	p.Run(fmt.Sprintf(`['input', 'change'].map((type) => q(%q).dispatchEvent(new Event(type, {bubbles: true})))`, selector), nil)
+	p.Change(selector, value)
 }
 
 // call sends a request with owner-key, requires success and returns the response's fields.
