@@ -215,6 +215,20 @@ func (p *publisher) finish(cause session.Cause) {
 // ended implements sink.
 func (p *publisher) ended() <-chan struct{} { return p.session.Done() }
 
+// untilEnded returns a context that also ends with the session. Whoever waits with a frame needs
+// it, because the frames of a closed session are charged to nobody.
+func (p *publisher) untilEnded(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		select {
+		case <-p.ended():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
 // asked implements sink. An encoder that is connected to a draining node cannot leave it.
 func (*publisher) asked() <-chan url.Values { return nil }
 

@@ -46,6 +46,8 @@ func (p *publisher) awaitRecorders(ctx context.Context, f bridge.Frame) {
 	}
 	started := !p.awaited
 	t.awaited, p.awaited = true, true
+	ctx, stop := p.untilEnded(ctx)
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, recorderWait)
 	defer cancel()
 	t.packets.Drain(ctx) // the publication is live only after its first packet

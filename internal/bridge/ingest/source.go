@@ -37,6 +37,8 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	if err != nil {
 		return SourceStatus{}, err
 	}
+	ctx, stop := p.untilEnded(ctx)
+	defer stop()
 	var reporting sync.Mutex // keeps the reports in order
 	update := func() {
 		reporting.Lock()
