@@ -91,7 +91,8 @@ func (r *reader) Read() (f bridge.Frame, err error) {
 			return f, err
 		}
 	}
-	f, r.ready = r.ready[0], r.ready[1:]
+	f, r.ready[0] = r.ready[0], bridge.Frame{}
+	r.ready = r.ready[1:]
 	return f, nil
 }
 
