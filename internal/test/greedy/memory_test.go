@@ -91,7 +91,8 @@ func (n *node) memory(t *testing.T) (u usage) {
 func (n *node) settledMemory(t *testing.T) usage {
 	t.Helper()
 	u := n.memory(t)
-	for range 10 {
+	// The heap and the ledger are read in turn, so they differ while sources reconnect with large frames.
+	for range 100 {
 		previous := u
 		u = n.memory(t)
 		if max(u.heap-previous.heap, previous.heap-u.heap, u.ledger-previous.ledger, previous.ledger-u.ledger) < noise {
