@@ -20,7 +20,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/getkin/kin-openapi/routers/gorillamux"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway"
@@ -60,17 +59,13 @@ func sendGenerated(t *testing.T, count int, token string, option func(*gateway.C
 	fakeLoaded, _ := fixture.StartWithFakeLoad(t, slog.New(slog.DiscardHandler), option)
 	n := fakeLoaded.Node
 	doc := fixture.LoadOpenAPI(t)
-	router, err := gorillamux.NewRouter(doc)
-	if err != nil {
-		t.Fatal(err)
-	}
 	seed := uint64(testwait.Size(1, time.Now().UnixNano()))
 	t.Logf("seed %d", seed)
 	gen := newGenerator(doc, seed, fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly), fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	if token != "" {
 		gen.exclude("POST", "/v1/revocations") // it would soon revoke the only token
 	}
-	check := &fixture.ValidatingTransport{T: t, Router: router}
+	check := &fixture.ValidatingTransport{T: t, Router: fixture.DocumentedRoutes(t)}
 	var left, failures atomic.Int64
 	var responses sync.Map
 	left.Store(int64(count))

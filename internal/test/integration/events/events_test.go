@@ -164,6 +164,12 @@ func TestEventRequests(t *testing.T) {
 				t.Errorf("%s: got %d %+v, want %d %s", tc.name, resp.StatusCode, got, tc.status, tc.problem)
 			}
 		}
+		_, otherEvents := n.OpenViewerSession(t, "/whep/demo")
+		for _, utf16 := range []string{"\xff\xfe", "\xff\xfe" + strings.Join(strings.Split(`["active"]`, ""), "\x00") + "\x00"} {
+			if resp := n.Do(t, "POST", otherEvents, asJSON, utf16); resp.StatusCode != http.StatusCreated {
+				t.Errorf("%q: got %d %s, want 201", utf16, resp.StatusCode, resp.Body)
+			}
+		}
 		if resp := n.Do(t, "HEAD", stream, nil, ""); resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != "text/event-stream" {
 			t.Errorf("HEAD: got %d %v", resp.StatusCode, resp.Header)
 		}
