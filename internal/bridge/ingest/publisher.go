@@ -215,8 +215,8 @@ func (p *publisher) finish(cause session.Cause) {
 // ended implements sink.
 func (p *publisher) ended() <-chan struct{} { return p.session.Done() }
 
-// untilEnded returns a context that also ends with the session. Whoever waits with a frame needs
-// it, because the frames of a closed session are charged to nobody.
+// untilEnded returns a context that also ends with the session. Use it for any wait that holds
+// a frame, because the ledger no longer counts the frames of a closed session.
 func (p *publisher) untilEnded(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
