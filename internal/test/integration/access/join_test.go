@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -391,31 +392,33 @@ func TestLockWithoutAuthentication(t *testing.T) {
 // TestPasswordGuesses checks that the right password is also refused after five wrong
 // ones. Otherwise an attacker could keep guessing.
 func TestPasswordGuesses(t *testing.T) {
-	// Not parallel: the requests must outrun the refill of a rate limiter.
-	n := fixture.Start(t)
-	for _, room := range []string{"demo", "other"} {
-		n.CreateRoom(t, "", `{"name":"`+room+`","password":"correct horse"}`)
-	}
-	guess := func(room, password string) string {
-		t.Helper()
-		return fixture.ProblemName(t, n.Do(t, "POST", "/v1/rooms/"+room+"/join", fixture.AsJSON, `{"identity":"bob","password":"`+password+`"}`))
-	}
-	for range testwait.Size(6, 20) { // correct passwords do not count
-		if got := guess("demo", "correct horse"); got != "" {
-			t.Fatalf("the right password: got %q", got)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		for _, room := range []string{"demo", "other"} {
+			n.CreateRoom(t, "", `{"name":"`+room+`","password":"correct horse"}`)
 		}
-	}
-	for i := range 5 {
-		if got := guess("demo", "wrong"); got != "join-refused" {
-			t.Errorf("guess %d: got %q, want join-refused", i, got)
+		guess := func(room, password string) string {
+			t.Helper()
+			return fixture.ProblemName(t, n.Do(t, "POST", "/v1/rooms/"+room+"/join", fixture.AsJSON, `{"identity":"bob","password":"`+password+`"}`))
 		}
-	}
-	for _, password := range []string{"wrong", "correct horse"} {
-		if got := guess("demo", password); got != "too-many-passwords" {
-			t.Errorf("after five guesses, %s: got %q, want too-many-passwords", password, got)
+		for range testwait.Size(6, 20) { // correct passwords do not count
+			if got := guess("demo", "correct horse"); got != "" {
+				t.Fatalf("the right password: got %q", got)
+			}
 		}
-	}
-	if got := guess("other", "correct horse"); got != "" {
-		t.Errorf("another room: got %q", got)
-	}
+		for i := range 5 {
+			if got := guess("demo", "wrong"); got != "join-refused" {
+				t.Errorf("guess %d: got %q, want join-refused", i, got)
+			}
+		}
+		for _, password := range []string{"wrong", "correct horse"} {
+			if got := guess("demo", password); got != "too-many-passwords" {
+				t.Errorf("after five guesses, %s: got %q, want too-many-passwords", password, got)
+			}
+		}
+		if got := guess("other", "correct horse"); got != "" {
+			t.Errorf("another room: got %q", got)
+		}
+	})
 }

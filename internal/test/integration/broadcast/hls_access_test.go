@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
@@ -105,36 +104,31 @@ func TestHLSAccess(t *testing.T) {
 
 func TestHLSKeyExpires(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	claims := fixture.ClaimsWith("ann", "demo", auth.Subscribe)
-	claims.Expires = time.Now().Add(time.Hour).Truncate(time.Second)
-	token := fixture.Mint(t, claims)
-	b.Call("hls-off", "GET", "/v1/rooms/demo/hls", token, "")
-	b.Set(`{"hls":true}`)
-	if got := fixture.Decode[fixture.HLSURL](t, b.Call("", "GET", "/v1/rooms/demo/hls", token, "")); !got.Expires.Equal(claims.Expires) {
-		t.Errorf("got the expiry %v, want the token's, %v", got.Expires, claims.Expires)
-	}
-	for _, ttl := range []string{"", "0", "86401", "1h", "1&ttl=2"} {
-		b.Call("query-malformed", "GET", "/v1/rooms/demo/hls?ttl="+ttl, token, "")
-	}
-	fixture.HLSGet(t, b.Node, "not-live", fixture.HLSIndex+fixture.HLSKey(b, token, ""))
-	short := fixture.HLSIndex + fixture.HLSKey(b, token, "?ttl=1")
-	gatewaytest.Eventually(t, "the key has expired", func() bool { return fixture.ProblemName(t, b.Node.Do(t, "GET", short, nil, "")) == "token-expired" })
-	// Unlike other failures of HLS, guesses are limited.
-	gatewaytest.Eventually(t, "guesses are limited", func() bool {
-		var guesses sync.WaitGroup // concurrent, to outrun the limit on a busy machine
-		var limited atomic.Bool
-		for range 100 {
-			guesses.Go(func() {
-				if hlsStatus(t, b.Node, fixture.HLSIndex+"?key=AAAA") == http.StatusTooManyRequests {
-					limited.Store(true)
-				}
-			})
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		claims := fixture.ClaimsWith("ann", "demo", auth.Subscribe)
+		claims.Expires = time.Now().Add(time.Hour).Truncate(time.Second)
+		token := fixture.Mint(t, claims)
+		b.Call("hls-off", "GET", "/v1/rooms/demo/hls", token, "")
+		b.Set(`{"hls":true}`)
+		if got := fixture.Decode[fixture.HLSURL](t, b.Call("", "GET", "/v1/rooms/demo/hls", token, "")); !got.Expires.Equal(claims.Expires) {
+			t.Errorf("got the expiry %v, want the token's, %v", got.Expires, claims.Expires)
 		}
-		guesses.Wait()
-		return limited.Load()
+		for _, ttl := range []string{"", "0", "86401", "1h", "1&ttl=2"} {
+			b.Call("query-malformed", "GET", "/v1/rooms/demo/hls?ttl="+ttl, token, "")
+		}
+		fixture.HLSGet(t, b.Node, "not-live", fixture.HLSIndex+fixture.HLSKey(b, token, ""))
+		short := fixture.HLSIndex + fixture.HLSKey(b, token, "?ttl=1")
+		time.Sleep(2 * time.Second)
+		fixture.HLSGet(t, b.Node, "token-expired", short)
+		// Unlike other failures of HLS, guesses are limited.
+		for guesses := 1; b.Node.Do(t, "GET", fixture.HLSIndex+"?key=AAAA", nil, "").StatusCode != http.StatusTooManyRequests; guesses++ {
+			if guesses == 1000 {
+				t.Fatal("none of 1000 guesses was limited")
+			}
+		}
+		fixture.HLSGet(t, b.Node, "token-expired", short)
 	})
-	fixture.HLSGet(t, b.Node, "token-expired", short)
 }
 
 // TestHLSPasswordWithoutAuthentication checks that a password makes a room private on an

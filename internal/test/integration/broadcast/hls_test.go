@@ -61,9 +61,7 @@ func TestHLSResponses(t *testing.T) {
 
 		// A CDN's 404s neither become 429 nor count against its other requests.
 		for i := range 400 {
-			if got := hlsStatus(t, n, fmt.Sprintf("%s/v0-%d-mac.m4s", path.Dir(p.Path), i)); got != http.StatusNotFound {
-				t.Fatalf("request %d: got %d, want 404", i, got)
-			}
+			fixture.HLSGet(t, n, "not-found", fmt.Sprintf("%s/v0-%d-mac.m4s", path.Dir(p.Path), i))
 		}
 		fixture.HLSGet(t, n, "room-not-found", "/v1/rooms/none")
 

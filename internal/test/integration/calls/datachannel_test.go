@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -59,34 +60,36 @@ func TestDataChannelsCarryMessages(t *testing.T) {
 // A sender has one rate limit, whichever way its messages take.
 func TestDataChannelSharesRateLimit(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	token := b.Guest("ann")
-	c := fixture.ConnectData(t, b.Node.LocalURL()+"/whep/demo", token, 10_000)
-	c.Await(webrtc.DataChannelStateOpen)
-	start, accepted := time.Now(), 0
-	for range 55 {
-		b.Call("", "POST", "/v1/rooms/demo/messages", token, `{"text":"x"}`)
-	}
-	for range 55 {
-		c.Say("x")
-	}
-	for replies := 0; replies < 55; {
-		switch f := c.Next(""); cmp.Or(f.Problem.Type, f.Type) {
-		case "ack":
-			accepted++
-			replies++
-		case "/problems/too-many-messages":
-			replies++
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		token := b.Guest("ann")
+		c := fixture.ConnectData(t, b.Node.LocalURL()+"/whep/demo", token, 10_000)
+		c.Await(webrtc.DataChannelStateOpen)
+		start, accepted := time.Now(), 0
+		for range 55 {
+			b.Call("", "POST", "/v1/rooms/demo/messages", token, `{"text":"x"}`)
 		}
-	}
-	if limit := 5 + int(20*time.Since(start).Seconds()); accepted > limit {
-		t.Errorf("%d messages were accepted, want at most %d", accepted, limit)
-	}
-	testwait.Eventually(t, "a flood closes the channel", func() bool {
-		for range 100 {
-			_ = c.Channel.SendText(`{"type":"ping"}`) // fails once the channel is closed
+		for range 55 {
+			c.Say("x")
 		}
-		return c.Channel.ReadyState() == webrtc.DataChannelStateClosed
+		for replies := 0; replies < 55; {
+			switch f := c.Next(""); cmp.Or(f.Problem.Type, f.Type) {
+			case "ack":
+				accepted++
+				replies++
+			case "/problems/too-many-messages":
+				replies++
+			}
+		}
+		if limit := 5 + int(20*time.Since(start).Seconds()); accepted > limit {
+			t.Errorf("%d messages were accepted, want at most %d", accepted, limit)
+		}
+		testwait.Eventually(t, "a flood closes the channel", func() bool {
+			for range 100 {
+				_ = c.Channel.SendText(`{"type":"ping"}`) // fails once the channel is closed
+			}
+			return c.Channel.ReadyState() == webrtc.DataChannelStateClosed
+		})
 	})
 }
 
