@@ -21,7 +21,6 @@ func TestDiskFull(t *testing.T) {
 		r.respondWith(status(http.StatusServiceUnavailable))
 		dir := testenv.SmallDisk(t, "2m")
 		cfg := fastConfig(t, r.server.URL)
-		cfg.Env = sim.NodeEnv(t)
 		cfg.Path, cfg.MaxQueue = filepath.Join(dir, "webhooks.db"), 200*1024
 		o := open(t, cfg)
 		o.Put(event("a", 1))
@@ -85,7 +84,6 @@ func TestStopWithAFullDisk(t *testing.T) {
 		r := newReceiver(t)
 		dir := testenv.SmallDisk(t, "1m")
 		cfg := fastConfig(t, r.server.URL)
-		cfg.Env = sim.NodeEnv(t)
 		cfg.Path, cfg.Recover = filepath.Join(dir, "webhooks.db"), time.Hour
 		r.respondWith(status(http.StatusServiceUnavailable))
 		o, err := webhook.Open(cfg)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -77,32 +78,34 @@ func TestFloodDisplacesOnlyItself(t *testing.T) {
 		for name, flood := range floods {
 			t.Run(limit+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				r := newReceiver(t)
-				r.overlap = true
-				r.respondWith(status(http.StatusServiceUnavailable))
-				cfg := fastConfig(t, r.server.URL)
-				setLimit(&cfg)
-				o := open(t, cfg)
-				for round := range 2 { // the second continues from the file
-					o.Put(event("quiet", 2*round+1))
-					for n := range 200 {
-						o.Put(flood(200*round + n + 1))
+				sim.Run(t, func(t *testing.T) {
+					r := newReceiver(t)
+					r.overlap = true
+					r.respondWith(status(http.StatusServiceUnavailable))
+					cfg := fastConfig(t, r.server.URL)
+					setLimit(&cfg)
+					o := open(t, cfg)
+					for round := range 2 { // the second continues from the file
+						o.Put(event("quiet", 2*round+1))
+						for n := range 200 {
+							o.Put(flood(200*round + n + 1))
+						}
+						o.Put(event("quiet", 2*round+2))
+						syncOutbox(t, o)
+						if o.Stats().Lost+endpointStatus(t, o).Dropped == 0 {
+							t.Fatal("the flood did not reach the limit")
+						}
+						if err := o.Close(); err != nil {
+							t.Fatal(err)
+						}
+						o = open(t, cfg)
 					}
-					o.Put(event("quiet", 2*round+2))
-					syncOutbox(t, o)
-					if o.Stats().Lost+endpointStatus(t, o).Dropped == 0 {
-						t.Fatal("the flood did not reach the limit")
-					}
+					cfg.Gather = time.Millisecond
 					if err := o.Close(); err != nil {
 						t.Fatal(err)
 					}
-					o = open(t, cfg)
-				}
-				cfg.Gather = time.Millisecond
-				if err := o.Close(); err != nil {
-					t.Fatal(err)
-				}
-				wantQuietRoom(t, r, open(t, cfg), 4)
+					wantQuietRoom(t, r, open(t, cfg), 4)
+				})
 			})
 		}
 	}
@@ -110,41 +113,45 @@ func TestFloodDisplacesOnlyItself(t *testing.T) {
 
 func TestFloodKeepsOtherDeadLetters(t *testing.T) {
 	t.Parallel()
-	r := newReceiver(t)
-	r.respondWith(status(http.StatusBadRequest))
-	cfg := fastConfig(t, r.server.URL)
-	cfg.Tries, cfg.MaxDead = 1, 5
-	o := open(t, cfg)
-	o.Put(event("quiet", 1))
-	for n := 1; n <= 20; n++ {
-		o.Put(event("loud", n))
-	}
-	testwait.Eventually(t, "all events are refused", func() bool { return endpointStatus(t, o).Buried == 21 })
-	if letters := deadLetters(t, o); len(letters) != 5 || letters[0].Room != "quiet" {
-		t.Errorf("got %d dead letters, the first of %q, want 5 and that of the quiet room", len(letters), letters[0].Room)
-	}
+	sim.Run(t, func(t *testing.T) {
+		r := newReceiver(t)
+		r.respondWith(status(http.StatusBadRequest))
+		cfg := fastConfig(t, r.server.URL)
+		cfg.Tries, cfg.MaxDead = 1, 5
+		o := open(t, cfg)
+		o.Put(event("quiet", 1))
+		for n := 1; n <= 20; n++ {
+			o.Put(event("loud", n))
+		}
+		testwait.Eventually(t, "all events are refused", func() bool { return endpointStatus(t, o).Buried == 21 })
+		if letters := deadLetters(t, o); len(letters) != 5 || letters[0].Room != "quiet" {
+			t.Errorf("got %d dead letters, the first of %q, want 5 and that of the quiet room", len(letters), letters[0].Room)
+		}
+	})
 }
 
 // A peer that is full of another room's events accepts those of a quiet room, and it does
 // so even if the stopping node has a flood of its own in front of them.
 func TestHandOverToFloodedPeer(t *testing.T) {
 	t.Parallel()
-	r := newReceiver(t)
-	r.overlap = true
-	r.respondWith(status(http.StatusServiceUnavailable))
-	cfg := fastConfig(t, r.server.URL)
-	cfg.MaxPending = 10
-	stopping, peer := open(t, fastConfig(t, r.server.URL)), open(t, cfg)
-	for n := 1; n <= 12; n++ {
-		peer.Put(event("loud", n))
-		stopping.Put(paddedEvent("louder", n, 50<<10))
-	}
-	stopping.Put(event("quiet", 1))
-	syncOutbox(t, peer)
-	if err := stopping.HandOver(t.Context(), adoptBy(peer)); err == nil {
-		t.Error("the peer accepted a flood beyond its limit")
-	}
-	wantQuietRoom(t, r, peer, 1)
+	sim.Run(t, func(t *testing.T) {
+		r := newReceiver(t)
+		r.overlap = true
+		r.respondWith(status(http.StatusServiceUnavailable))
+		cfg := fastConfig(t, r.server.URL)
+		cfg.MaxPending = 10
+		stopping, peer := open(t, fastConfig(t, r.server.URL)), open(t, cfg)
+		for n := 1; n <= 12; n++ {
+			peer.Put(event("loud", n))
+			stopping.Put(paddedEvent("louder", n, 50<<10))
+		}
+		stopping.Put(event("quiet", 1))
+		syncOutbox(t, peer)
+		if err := stopping.HandOver(t.Context(), adoptBy(peer)); err == nil {
+			t.Error("the peer accepted a flood beyond its limit")
+		}
+		wantQuietRoom(t, r, peer, 1)
+	})
 }
 
 func TestMarkupIsStoredUnescaped(t *testing.T) {
@@ -167,28 +174,30 @@ func TestMarkupIsStoredUnescaped(t *testing.T) {
 // of other rooms, and the file shrinks once it is delivered.
 func TestFloodLeavesTheReserve(t *testing.T) {
 	t.Parallel()
-	dir := testenv.SmallDisk(t, "80m")
-	r := newReceiver(t)
-	r.overlap = true
-	r.respondWith(status(http.StatusServiceUnavailable))
-	cfg := fastConfig(t, r.server.URL+"/a", r.server.URL+"/b")
-	cfg.Path = filepath.Join(dir, "webhooks.db")
-	o := open(t, cfg)
-	o.Put(event("quiet", 1))
-	for n := 1; n <= 300; n++ {
-		o.Put(paddedEvent("loud", n, 40<<10))
-		if n%20 == 0 {
-			syncOutbox(t, o)
+	sim.Run(t, func(t *testing.T) {
+		dir := testenv.SmallDisk(t, "80m")
+		r := newReceiver(t)
+		r.overlap = true
+		r.respondWith(status(http.StatusServiceUnavailable))
+		cfg := fastConfig(t, r.server.URL+"/a", r.server.URL+"/b")
+		cfg.Path = filepath.Join(dir, "webhooks.db")
+		o := open(t, cfg)
+		o.Put(event("quiet", 1))
+		for n := 1; n <= 300; n++ {
+			o.Put(paddedEvent("loud", n, 40<<10))
+			if n%20 == 0 {
+				syncOutbox(t, o)
+			}
 		}
-	}
-	if free, _ := diskspace.Free(dir); free < diskspace.Reserve {
-		t.Errorf("got %d MiB free, want at least %d", free>>20, diskspace.Reserve>>20)
-	}
-	o.Put(event("quiet", 2))
-	wantQuietRoom(t, r, o, 2)
-	testwait.Eventually(t, "the file shrinks", func() bool {
-		info, err := os.Stat(cfg.Path)
-		return err == nil && info.Size() < 4<<20
+		if free, _ := diskspace.Free(dir); free < diskspace.Reserve {
+			t.Errorf("got %d MiB free, want at least %d", free>>20, diskspace.Reserve>>20)
+		}
+		o.Put(event("quiet", 2))
+		wantQuietRoom(t, r, o, 2)
+		testwait.Eventually(t, "the file shrinks", func() bool {
+			info, err := os.Stat(cfg.Path)
+			return err == nil && info.Size() < 4<<20
+		})
 	})
 }
 
@@ -214,32 +223,34 @@ func TestSpreadFloodDisplacesOnlyItself(t *testing.T) {
 		for name, flood := range floods {
 			t.Run(limit+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				r := newReceiver(t)
-				r.overlap = true
-				r.respondWith(status(http.StatusServiceUnavailable))
-				cfg := fastConfig(t, r.server.URL)
-				setLimit(&cfg)
-				for round := range 2 { // the second continues from the file
-					o := open(t, cfg)
-					hub := events.NewHub(events.Config{Sink: o.Put})
-					for n := range 5 {
-						o.Put(event("quiet", 5*round+n+1))
-					}
-					for n := range 200 {
-						if err := flood(hub, fmt.Sprint("loud", round, "-", n)); err != nil {
+				sim.Run(t, func(t *testing.T) {
+					r := newReceiver(t)
+					r.overlap = true
+					r.respondWith(status(http.StatusServiceUnavailable))
+					cfg := fastConfig(t, r.server.URL)
+					setLimit(&cfg)
+					for round := range 2 { // the second continues from the file
+						o := open(t, cfg)
+						hub := events.NewHub(events.Config{Sink: o.Put})
+						for n := range 5 {
+							o.Put(event("quiet", 5*round+n+1))
+						}
+						for n := range 200 {
+							if err := flood(hub, fmt.Sprint("loud", round, "-", n)); err != nil {
+								t.Fatal(err)
+							}
+						}
+						syncOutbox(t, o)
+						if o.Stats().Lost+endpointStatus(t, o).Dropped == 0 {
+							t.Fatal("the flood did not reach the limit")
+						}
+						if err := o.Close(); err != nil {
 							t.Fatal(err)
 						}
 					}
-					syncOutbox(t, o)
-					if o.Stats().Lost+endpointStatus(t, o).Dropped == 0 {
-						t.Fatal("the flood did not reach the limit")
-					}
-					if err := o.Close(); err != nil {
-						t.Fatal(err)
-					}
-				}
-				cfg.Gather = time.Millisecond
-				wantQuietRoom(t, r, open(t, cfg), 10)
+					cfg.Gather = time.Millisecond
+					wantQuietRoom(t, r, open(t, cfg), 10)
+				})
 			})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -24,40 +25,42 @@ func adoptBy(o *webhook.Outbox) func(context.Context, json.RawMessage) error {
 // acknowledgement, a second handover and a restart.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	const count = 12
-	r := newReceiver(t)
-	r.overlap = true
-	r.respondWith(status(http.StatusServiceUnavailable))
-	cfg := fastConfig(t, r.server.URL)
-	first, second, third := open(t, fastConfig(t, r.server.URL)), open(t, fastConfig(t, r.server.URL)), open(t, cfg)
-	for n := 1; n <= count; n++ {
-		e := event("a", n)
-		if n > 1 { // the first is retried often
-			e.Data = fmt.Appendf(nil, `{"n":%d,"text":%q}`, n, strings.Repeat("x", 28<<10))
+	sim.Run(t, func(t *testing.T) {
+		const count = 12
+		r := newReceiver(t)
+		r.overlap = true
+		r.respondWith(status(http.StatusServiceUnavailable))
+		cfg := fastConfig(t, r.server.URL)
+		first, second, third := open(t, fastConfig(t, r.server.URL)), open(t, fastConfig(t, r.server.URL)), open(t, cfg)
+		for n := 1; n <= count; n++ {
+			e := event("a", n)
+			if n > 1 { // the first is retried often
+				e.Data = fmt.Appendf(nil, `{"n":%d,"text":%q}`, n, strings.Repeat("x", 28<<10))
+			}
+			first.Put(e)
 		}
-		first.Put(e)
-	}
-	testwait.Eventually(t, "a delivery was tried", func() bool { return len(r.requests()) > 0 })
-	lost := errors.New("acknowledgement lost")
-	err := first.HandOver(t.Context(), func(_ context.Context, batch json.RawMessage) error { return errors.Join(second.Adopt(batch), lost) })
-	if kept, taken := endpointStatus(t, first).Backlog, endpointStatus(t, second).Backlog; !errors.Is(err, lost) || kept != count || taken == 0 || taken == count {
-		t.Fatalf("got %v with %d events kept and %d taken, want all kept and one batch taken", err, kept, taken)
-	}
-	if err := errors.Join(first.HandOver(t.Context(), adoptBy(second)), second.HandOver(t.Context(), adoptBy(third)), third.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if left := endpointStatus(t, first).Backlog + endpointStatus(t, second).Backlog; left != 0 {
-		t.Errorf("%d events stayed behind", left)
-	}
-	r.respondWith(nil)
-	third = open(t, cfg)
-	testwait.Eventually(t, "all events are delivered", func() bool { return endpointStatus(t, third).Backlog == 0 })
-	if got := r.checkOrder()["a"]; got != count {
-		t.Fatalf("got %d events, want %d", got, count)
-	}
-	if got, want := r.uniqueAccepted()[0].id, r.requests()[0].id; got != want {
-		t.Errorf("got the webhook-id %s, want %s", got, want)
-	}
+		testwait.Eventually(t, "a delivery was tried", func() bool { return len(r.requests()) > 0 })
+		lost := errors.New("acknowledgement lost")
+		err := first.HandOver(t.Context(), func(_ context.Context, batch json.RawMessage) error { return errors.Join(second.Adopt(batch), lost) })
+		if kept, taken := endpointStatus(t, first).Backlog, endpointStatus(t, second).Backlog; !errors.Is(err, lost) || kept != count || taken == 0 || taken == count {
+			t.Fatalf("got %v with %d events kept and %d taken, want all kept and one batch taken", err, kept, taken)
+		}
+		if err := errors.Join(first.HandOver(t.Context(), adoptBy(second)), second.HandOver(t.Context(), adoptBy(third)), third.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if left := endpointStatus(t, first).Backlog + endpointStatus(t, second).Backlog; left != 0 {
+			t.Errorf("%d events stayed behind", left)
+		}
+		r.respondWith(nil)
+		third = open(t, cfg)
+		testwait.Eventually(t, "all events are delivered", func() bool { return endpointStatus(t, third).Backlog == 0 })
+		if got := r.checkOrder()["a"]; got != count {
+			t.Fatalf("got %d events, want %d", got, count)
+		}
+		if got, want := r.uniqueAccepted()[0].id, r.requests()[0].id; got != want {
+			t.Errorf("got the webhook-id %s, want %s", got, want)
+		}
+	})
 }
 
 func TestHandOverDeadLetters(t *testing.T) {

@@ -192,6 +192,7 @@ func fastConfig(t *testing.T, urls ...string) webhook.Config {
 	cfg.Path, cfg.URLs, cfg.Secrets = filepath.Join(t.TempDir(), "webhooks.db"), urls, []webhook.Secret{secret(t, secretOne)}
 	cfg.MinWait, cfg.MaxWait, cfg.GoneWait = 5*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
 	cfg.Timeout, cfg.Gather, cfg.Recover = testwait.HangGuard, time.Millisecond, 10*time.Millisecond
+	cfg.Env = sim.NodeEnv(t)
 	cfg.Log = slog.New(slog.NewTextHandler(testlog.Output(t), nil))
 	return cfg
 }

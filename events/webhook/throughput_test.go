@@ -10,35 +10,38 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // Ten thousand pending events in a thousand rooms do not need a goroutine each.
 func TestLargeBacklog(t *testing.T) {
-	r := newReceiver(t)
-	r.respondWith(status(http.StatusServiceUnavailable))
-	o := open(t, fastConfig(t, r.server.URL))
-	before := runtime.NumGoroutine()
-	for n := 1; n <= 10; n++ {
-		for room := range 1000 {
-			o.Put(event("room-"+itoa(room), n))
+	sim.Run(t, func(t *testing.T) {
+		r := newReceiver(t)
+		r.respondWith(status(http.StatusServiceUnavailable))
+		o := open(t, fastConfig(t, r.server.URL))
+		before := runtime.NumGoroutine()
+		for n := 1; n <= 10; n++ {
+			for room := range 1000 {
+				o.Put(event("room-"+itoa(room), n))
+			}
 		}
-	}
-	if err := o.Sync(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if s := endpointStatus(t, o); s.Backlog != 10_000 {
-		t.Errorf("got %d pending events, want 10000", s.Backlog)
-	}
-	if more := runtime.NumGoroutine() - before; more > 100 {
-		t.Errorf("got %d more goroutines, want at most 100", more)
-	}
-	r.respondWith(nil)
-	testwait.Eventually(t, "they begin to arrive", func() bool { return endpointStatus(t, o).Sent >= 1000 })
-	if more := runtime.NumGoroutine() - before; more > 100 {
-		t.Errorf("got %d more goroutines during delivery, want at most 100", more)
-	}
-	r.checkOrder()
+		if err := o.Sync(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if s := endpointStatus(t, o); s.Backlog != 10_000 {
+			t.Errorf("got %d pending events, want 10000", s.Backlog)
+		}
+		if more := runtime.NumGoroutine() - before; more > 100 {
+			t.Errorf("got %d more goroutines, want at most 100", more)
+		}
+		r.respondWith(nil)
+		testwait.Eventually(t, "they begin to arrive", func() bool { return endpointStatus(t, o).Sent >= 1000 })
+		if more := runtime.NumGoroutine() - before; more > 100 {
+			t.Errorf("got %d more goroutines during delivery, want at most 100", more)
+		}
+		r.checkOrder()
+	})
 }
 
 // BenchmarkEvents puts ten thousand events in a hundred rooms, and waits until a local
