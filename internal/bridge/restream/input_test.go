@@ -60,6 +60,27 @@ func TestAudioBeginsWithTheCachedKeyframe(t *testing.T) {
 	})
 }
 
+// In an opening burst, all of the audio may be read before the first picture opens the connection.
+func TestEarlyAudioKeepsItsTimes(t *testing.T) {
+	inStudio(t, func(s *studio) {
+		const packets, interval = 250, 20 * time.Millisecond
+		sound := audio("a")
+		sound.burst = packets * interval
+		s.publish("main", sound)
+		pass(time.Millisecond)
+		p := newPipeline(&destination{protocol: s.pusher.protocols["rtmp"]})
+		defer p.inputs.Close()
+		p.inputs.Epoch, p.inputs.Audio.Backlog = time.Now().Add(-timelineStart), time.Second
+		p.audio = p.inputs.open(s.t.Context(), sound.track, "")
+		for range packets {
+			s.must(p.receive(s.t.Context(), <-p.inputs.frames, p.now()))
+		}
+		if got, want := p.early.frames[packets-1].at-p.early.frames[0].at, (packets-1)*interval; got != want {
+			s.t.Errorf("got %v from the first packet to the last, want %v", got, want)
+		}
+	})
+}
+
 func TestEarlyAudioIsCharged(t *testing.T) {
 	inStudio(t, func(s *studio) {
 		ledger := testledger.Start(s.t, 1<<30)

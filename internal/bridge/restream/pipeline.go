@@ -154,12 +154,15 @@ func (p *pipeline) place(f *frame, now time.Duration) {
 }
 
 // followDelay updates the timeline of a container, and reports whether its lag has changed. The
-// present stays after the filler that has replaced late frames.
+// present stays after the filler that has replaced late frames. The timeline has its leader before
+// the connection starts, so that a frame's time does not depend on which track is read first.
 func (p *pipeline) followDelay(now time.Duration) bool {
+	if p.muxed {
+		p.timeline.lead(cmp.Or(p.audio, p.video.current))
+	}
 	if p.aac == nil {
 		return false
 	}
-	p.timeline.lead(cmp.Or(p.audio, p.video.current))
 	change := p.timeline.follow(p.inputs.Epoch.Add(now), now-max(p.aac.overtaken, p.video.blackAt))
 	p.aac.pacer.DelaySilence(change)
 	return change != 0
@@ -223,7 +226,7 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 	if p.draining {
 		return nil
 	}
-	if hasEnded(p.timeline.leader) {
+	if p.aac != nil && hasEnded(p.timeline.leader) {
 		p.aac.pacer.DelaySilence(p.timeline.finish(now))
 	}
 	p.program = next

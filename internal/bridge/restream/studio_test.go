@@ -150,7 +150,8 @@ type stream struct {
 	padding  int
 	clip     [][]byte // one second, which replaces the generated frames
 
-	reorderBy int // see reorderingSource
+	reorderBy int           // see reorderingSource
+	burst     time.Duration // an encoder's stream, of which so much is sent at once
 
 	paused, asked atomic.Bool
 	track         *sfu.Track
@@ -191,7 +192,7 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 		source := frameio.NewSource(codec, nil, func() { v.asked.Store(true) })
 		track := source.TrackConfig()
 		track.Kind, _, _ = strings.Cut(codec.MimeType, "/")
-		track.RID = v.rid
+		track.RID, track.Continuous = v.rid, v.burst > 0
 		var packets sfu.Source = source
 		if v.reorderBy > 0 {
 			packets = &reorderingSource{Source: source, by: v.reorderBy}
@@ -200,7 +201,7 @@ func (s *studio) publish(name string, streams ...*stream) (stop func()) {
 		s.must(err)
 		v.track.SenderReport(1<<40, -codec.ClockRate, start)
 		s.lag += time.Microsecond
-		first := start.Add(s.lag)
+		first := start.Add(s.lag - v.burst)
 		s.wg.Go(func() {
 			defer source.Close()
 			for n := 0; ; n++ {
