@@ -152,6 +152,22 @@ func TestComposeNodes(t *testing.T) {
 	}
 }
 
+// checkOneBuild requires that a single service builds the image, and that no other would pull it instead.
+func checkOneBuild(t *testing.T, o object) {
+	t.Helper()
+	if o.at("services.ca.build") == nil {
+		t.Error("ca does not build the image")
+	}
+	for _, name := range composeNodes {
+		service := "services." + name
+		if o.at(service+".build") != nil || o.at(service+".image") != o.at("services.ca.image") || o.at(service+".pull_policy") != "never" {
+			t.Errorf("%s: got %v, want the image of ca, without a build or a pull", name, o.at(service))
+		}
+	}
+}
+
+func TestComposeBuildsOnce(t *testing.T) { checkOneBuild(t, loadCompose(t, nil)) }
+
 const composeToken = "a-long-secret-for-the-test"
 
 // publicVariables returns the variables that expose compose.yaml.
@@ -265,6 +281,9 @@ func TestComposeStreamPorts(t *testing.T) {
 		o, err := composeConfig(t, map[string]string{".env": c.env, "override.yaml": overrides[i][1]}, c.file, "override.yaml")
 		if err != nil {
 			t.Fatal(err)
+		}
+		if c.file == "compose.yaml" {
+			checkOneBuild(t, o)
 		}
 		settings, ports := environment(o, c.service), strings.Join(serviceWords(o, c.service, "ports"), " ")
 		checkEnvironment(t, settings)
