@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/internal/base/advice"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 func addresses(texts ...string) (list []netip.Addr) {
@@ -83,11 +85,17 @@ func TestPortsInUse(t *testing.T) {
 		{Setting: "turn", Network: "tcp", Address: tcp.Addr().String(), Spare: true},
 	}
 	r := doctor.Examine(t.Context(), n)
-	expect(t, r, "port", doctor.Fault, "--http "+tcp.Addr().String()+" (TCP): another process", "ss -lntp 'sport = :")
-	expect(t, r, "port", doctor.Fault, "--media "+udp.LocalAddr().String()+" (UDP): another process", "ss -lnup 'sport = :")
+	expect(t, r, "port", doctor.Fault, "--http "+tcp.Addr().String()+" (TCP): another process", findListener(tcp.Addr()))
+	expect(t, r, "port", doctor.Fault, "--media "+udp.LocalAddr().String()+" (UDP): another process", findListener(udp.LocalAddr()))
 	expect(t, r, "port", doctor.Fault, "no such address", "--advertise")
 	expect(t, r, "port", doctor.Warning, "runs without it", "--turn")
 	expectOnly(t, r, "port")
+}
+
+// findListener returns this system's command that shows who listens on an address.
+func findListener(address net.Addr) string {
+	_, port, _ := net.SplitHostPort(address.String())
+	return advice.Local.FindListener(address.Network(), port)
 }
 
 func TestExposedWithoutAuthentication(t *testing.T) {
@@ -112,6 +120,7 @@ func TestRefusedConfiguration(t *testing.T) {
 
 func TestSmallBuffers(t *testing.T) {
 	t.Parallel()
+	testenv.Need(t, testenv.Linux)
 	n := healthy(t)
 	n.Buffer = 1 << 30 // more than any kernel grants
 	expectOnly(t, doctor.Examine(t.Context(), n))
@@ -159,7 +168,7 @@ func TestCertificateFiles(t *testing.T) {
 		seen, remedy string
 	}{
 		{"expired", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) }, doctor.Fault, "the certificate of localhost, 127.0.0.1 expired", "certbot renew"},
-		{"early", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }, doctor.Fault, "is not valid before", "timedatectl"},
+		{"early", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }, doctor.Fault, "is not valid before", advice.Local.CheckClock()},
 		{"misnamed", func(c *x509.Certificate) { c.DNSNames = []string{"other.example"} }, doctor.Fault, "for other.example, 127.0.0.1, not for localhost", "certbot certonly -d localhost"},
 		{"private", func(*x509.Certificate) {}, doctor.Warning, "do not trust it by default", "Let's Encrypt"},
 		{"no chain", func(c *x509.Certificate) { c.IssuingCertificateURL = []string{"http://ca.example/ca.crt"} }, doctor.Fault, "without that of its issuer", "fullchain.pem"},

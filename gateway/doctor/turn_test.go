@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/advice"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
@@ -124,7 +125,12 @@ func TestBrokenRelays(t *testing.T) {
 		t.Parallel()
 		s := &turnServer{udp: testenv.FreeAddress(t), tcp: testenv.FreeAddress(t), tls: testenv.FreeAddress(t)}
 		n := gatewaytest.Start(t, s.configure(t, "any"))
-		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Patience: time.Second}), doctor.Fault, "no response", "ufw allow")
+		r := visit(t, doctor.Target{URL: n.URL(), Patience: time.Second})
+		s.expectRelays(t, r, doctor.Fault, "no response", "firewall")
+		for _, relay := range []struct{ network, address string }{{"udp", s.udp}, {"tcp", s.tcp}, {"tcp", s.tls}} {
+			_, port, _ := net.SplitHostPort(relay.address)
+			expect(t, r, "turn", doctor.Fault, relay.address, advice.Local.OpenPort(relay.network, port))
+		}
 	})
 }
 

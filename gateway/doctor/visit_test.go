@@ -2,9 +2,11 @@ package doctor_test
 
 import (
 	"crypto/x509"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
+	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/advice"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -123,8 +126,9 @@ func TestClosedMediaPort(t *testing.T) {
 
 func TestUnreachableServer(t *testing.T) {
 	t.Parallel()
-	r := visit(t, doctor.Target{URL: "http://" + testenv.FreeAddress(t)})
-	expect(t, r, "http", doctor.Fault, "connection refused", "ss -lntp")
+	closed := netip.MustParseAddrPort(testenv.FreeAddress(t))
+	r := visit(t, doctor.Target{URL: "http://" + closed.String()})
+	expect(t, r, "http", doctor.Fault, "connection refused", findListener(net.TCPAddrFromAddrPort(closed)))
 	r = visit(t, doctor.Target{URL: "http://unknown.invalid"})
 	expect(t, r, "name", doctor.Fault, "unknown.invalid has no address", "dig unknown.invalid")
 	plain := gatewaytest.Start(t)
@@ -237,7 +241,7 @@ func TestBadProxies(t *testing.T) {
 		{name: "no DELETE", refuse: method(http.MethodDelete), change: relativeLocation, id: "end", verdict: doctor.Fault, seen: "405", remedy: "forward DELETE and PATCH"},
 		{name: "no Location", change: header("Location", ""), id: "location", verdict: doctor.Fault, seen: "no session URL", remedy: "--url https://NAME"},
 		{name: "no POST", refuse: method(http.MethodPost), id: "session", verdict: doctor.Fault, seen: "no WHIP endpoint", remedy: "docs/production.md#behind-a-reverse-proxy"},
-		{name: "a wrong clock", change: header("Date", time.Now().Add(-time.Hour).UTC().Format(http.TimeFormat)), id: "clock", verdict: doctor.Fault, seen: "1h0m", remedy: "timedatectl set-ntp true"},
+		{name: "a wrong clock", change: header("Date", time.Now().Add(-time.Hour).UTC().Format(http.TimeFormat)), id: "clock", verdict: doctor.Fault, seen: "1h0m", remedy: advice.Local.SyncClock()},
 		{name: "bad gateway", change: func(r *http.Response) error { r.StatusCode = http.StatusBadGateway; return nil }, id: "session", verdict: doctor.Fault, seen: "does not reach the node", remedy: "start the node"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -275,9 +276,12 @@ func TestListen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = s.Listen(ports.TURN, "0.0.0.0:"+port); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), address) {
-		t.Errorf("got %v, want an error that names %s", err, address)
-	}
+	t.Run("all addresses", func(t *testing.T) {
+		testenv.Need(t, testenv.Linux) // macOS allows both listeners
+		if _, err := s.Listen(ports.TURN, "0.0.0.0:"+port); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), address) {
+			t.Errorf("got %v, want an error that names %s", err, address)
+		}
+	})
 	if _, err = ports.New(ports.Config{}).Listen(ports.HTTP, address); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "another node") {
 		t.Errorf("got %v, want an error that mentions another node", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/advice"
 )
 
 // runDoctorJSON runs `sluice doctor --json` and returns its exit status and its report.
@@ -45,6 +46,7 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
+	_, takenPort, _ := net.SplitHostPort(taken.Addr().String())
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte("short\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -59,13 +61,13 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 		id, seen, remedy string
 	}{
 		{"correct setup", nil, 0, "", "", ""},
-		{"port in use", []string{"--http", taken.Addr().String()}, 1, "port", "another process uses the port", "ss -lntp 'sport = :"},
+		{"port in use", []string{"--http", taken.Addr().String()}, 1, "port", "another process uses the port", advice.Local.FindListener("tcp", takenPort)},
 		{"loopback media behind a proxy", []string{"--url", "https://media.example", "--auth-token-file", tokenFile(t)}, 1, "address", "their own loopback", "--media 0.0.0.0:8189"},
 		{"invalid token file", []string{"--auth-token-file", file}, 1, "config", "line 1", "--auth-token-file"},
 		{"public without authentication", []string{"--http", "0.0.0.0:0", "--media", "0.0.0.0:0", "--advertise", "198.51.100.7"}, 0, "access", "any client", "--auth-token-file"},
 		{"no certificate", []string{"--tls-cert", file, "--tls-key", file}, 1, "certificate", "cannot be served", "openssl x509"},
 		{"a node without a token", []string{protectedURL}, 2, "session", "requires a token", "SLUICE_TOKEN"},
-		{"connection refused", []string{"http://127.0.0.1:1"}, 1, "http", "connection refused", "ss -lntp"},
+		{"connection refused", []string{"http://127.0.0.1:1"}, 1, "http", "connection refused", advice.Local.FindListener("tcp", "1")},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			status, r := runDoctorJSON(t, append(slices.Clip(base), tc.args...)...)

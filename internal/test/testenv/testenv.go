@@ -4,10 +4,12 @@
 package testenv
 
 import (
+	"errors"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -28,6 +30,8 @@ var (
 	LoopbackRange = Requirement{"loopback addresses besides 127.0.0.1, as on Linux", probeListen("127.0.0.2:0")}
 	// IPv6 is the use of ::1.
 	IPv6 = Requirement{"the IPv6 loopback address", probeListen("[::1]:0")}
+	// Linux is for tests of behaviour that other kernels do not have.
+	Linux = Requirement{"Linux", probeLinux}
 )
 
 // Need ends the test with [Missing] unless all requirements are met.
@@ -121,6 +125,13 @@ func probeMount(t testing.TB) error {
 func probeUserNS(t testing.TB) error {
 	t.Helper()
 	return exec.CommandContext(t.Context(), "unshare", "--user", "--map-root-user", "--mount", "--net", "true").Run()
+}
+
+func probeLinux(testing.TB) error {
+	if runtime.GOOS != "linux" {
+		return errors.New("this is " + runtime.GOOS)
+	}
+	return nil
 }
 
 func probeListen(address string) func(testing.TB) error {
