@@ -296,7 +296,7 @@ func TestPlaneOnSocket(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			conn, _ := listen(t, "udp4", "127.0.0.1:0")
 			peer, to := listen(t, "udp4", "127.0.0.1:0")
-			setOption(t, peer, unix.SOL_SOCKET, unix.SO_RCVBUF, 4<<20)
+			setOption(t, peer, unix.SOL_SOCKET, unix.SO_RCVBUF, 212992) // the most that Linux grants by default
 			plane := NewPlane(discard, conn)
 			defer plane.Close()
 			client := newFakeClient(t, tc.profile)
@@ -309,8 +309,19 @@ func TestPlaneOnSocket(t *testing.T) {
 			s := v.Stream("video")
 			s.Bind(src, videoFormat, nil)
 			random := newRand(5)
-			const packets = 400
+			const packets, burst = 400, 81 // the socket holds a burst of any sizes
 			buf := make([]byte, 1<<16)
+			var got []*rtp.Packet
+			readUntil := func(count int) {
+				for len(got) < count {
+					n, err := peer.Read(buf)
+					if err != nil {
+						t.Fatalf("%v after %d packets", err, len(got))
+					}
+					_, _ = client.WriteToUDPAddrPort(buf[:n], to)
+					got = append(got, client.takeRTP(videoSSRC)...)
+				}
+			}
 			for i := range uint64(packets) {
 				size := 1100
 				if random(4) == 0 {
@@ -319,16 +330,11 @@ func TestPlaneOnSocket(t *testing.T) {
 				p := src.packet(base+i, uint32(i/9)*3000, strings.Repeat("v", size))
 				p.Key, p.Marker = i == 0, i%9 == 8
 				s.Write(p)
-			}
-			var got []*rtp.Packet
-			for len(got) < packets {
-				n, err := peer.Read(buf)
-				if err != nil {
-					t.Fatalf("%v after %d packets", err, len(got))
+				if written := int(i) + 1; written%burst == 0 {
+					readUntil(written)
 				}
-				_, _ = client.WriteToUDPAddrPort(buf[:n], to)
-				got = append(got, client.takeRTP(videoSSRC)...)
 			}
+			readUntil(packets)
 			inSequence(t, got)
 			for i, p := range got {
 				if want := src.Packet(base + uint64(i)).Payload; !bytes.Equal(p.Payload, want) {
