@@ -1,6 +1,6 @@
 // Package realtime judges what tests observe in real time, so that a slow machine does not
-// fail them. Besides passing and failing, such a test can be inconclusive: [Machine] and
-// [Compare] say when. With the build tag bench, the package also reports absolute figures.
+// fail them. Besides passing and failing, such a test can be inconclusive: [Machine], [Core]
+// and [Compare] say when. With the build tag bench, the package also reports absolute figures.
 //
 // A crash, a race, a leak, wrong data and an access fault never depend on the machine.
 // Report them with t.Errorf.

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // verdict records a test's result instead of failing it.
@@ -56,6 +58,28 @@ func TestBusiestNode(t *testing.T) {
 		now := nodeUsage{start.Add(10 * time.Second), tt.seconds, map[int]time.Time{2: start.Add(5 * time.Second)}}
 		if got := now.busiestSince(earlier); got != tt.want {
 			t.Errorf("%s: got %v cores, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestCore(t *testing.T) {
+	t.Setenv("SLUICE_REFERENCE", "")
+	before := procfs.CPUStat{User: 100, Idle: 900}
+	for _, tt := range []struct {
+		name string
+		now  procfs.CPUStat
+		want string
+	}{
+		{"full", procfs.CPUStat{User: 115, System: 4.5, Idle: 900.5}, "inconclusive"},
+		{"busy or waiting for the disk", procfs.CPUStat{User: 117, Iowait: 3, Idle: 900}, "inconclusive"},
+		{"idle for a tenth", procfs.CPUStat{User: 118, Idle: 902}, "failed"},
+		{"no time has passed", before, "failed"},
+	} {
+		v := &verdict{t, "passed"}
+		core := &Core{t: v, before: before, read: func() procfs.CPUStat { return tt.now }}
+		core.Errorf("too much memory")
+		if v.result != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.name, v.result, tt.want)
 		}
 	}
 }

@@ -19,7 +19,8 @@ const (
 	FirstRelease  = "77cc350"
 	SecondRelease = "15cfd28b"
 	ThirdRelease  = "5ba011f2"
-	LastRelease   = "ed8f56ca"
+	FourthRelease = "ed8f56ca"
+	LastRelease   = "5956c6bd"
 )
 
 // BuildRelease returns the path of the program at a commit of this repository. It builds

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/realtime"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -59,12 +60,19 @@ func (n *loadedNode) usage(t *testing.T) (cpu time.Duration, mebibytes float64) 
 	return cpu, mebibytes
 }
 
-// measureCosts returns the cost of a stream on each node, of which the first runs this tree. The
-// nodes share a core, so a change in its speed affects them alike.
-func measureCosts(t *testing.T, nodes ...*loadedNode) []cost {
+// measurement is the cost of a stream on each node, and the core that they have used meanwhile.
+type measurement struct {
+	costs []cost
+	core  *realtime.Core
+}
+
+// measureCosts measures nodes, of which the first runs this tree. They share a core, so a change in
+// its speed affects them alike.
+func measureCosts(t *testing.T, nodes ...*loadedNode) measurement {
 	t.Helper()
 	const samples = 20
 	harness.Pause(t, *settleTime)
+	core := realtime.WatchCore(t, 0)
 	costs, before, began := make([]cost, len(nodes)), make([]time.Duration, len(nodes)), time.Now()
 	for i, n := range nodes {
 		before[i], _ = n.usage(t)
@@ -83,16 +91,21 @@ func measureCosts(t *testing.T, nodes ...*loadedNode) []cost {
 			harness.WriteFileIn(t, *profileDir, name, []byte(harness.FetchText(t, "http://"+nodes[0].Admin+"/debug/pprof/"+path)))
 		}
 	}
-	return costs
+	return measurement{costs, core}
 }
 
-// wantRatios prints two costs, and fails if a ratio of the first to the second exceeds its limit.
-func wantRatios(t *testing.T, control string, costs []cost, maxCPU, maxMemory float64) {
+// wantRatios prints two costs, and fails if a ratio of the first to the second exceeds its limit. On
+// a full core, frames wait in memory, so too much memory alone is inconclusive there.
+func wantRatios(t *testing.T, control string, m measurement, maxCPU, maxMemory float64) {
 	t.Helper()
+	costs := m.costs
 	t.Logf("each stream: %v; %s: %v", costs[0], control, costs[1])
 	cpu, memory, report := costs[0].percent/costs[1].percent, costs[0].mebibytes/costs[1].mebibytes, t.Logf
-	if cpu > maxCPU || memory > maxMemory {
+	switch {
+	case cpu > maxCPU:
 		report = t.Errorf
+	case memory > maxMemory:
+		report = m.core.Errorf
 	}
 	report("got %.2f of the CPU time and %.2f of the memory, want at most %v and %v", cpu, memory, maxCPU, maxMemory)
 }
@@ -138,10 +151,12 @@ func (n *loadedNode) wantRecordings(t *testing.T) {
 	}
 }
 
-// TestE2EStoredStreamCost compares this tree with the last release whose DVR stored live HLS.
+// TestE2EStoredStreamCost compares this tree with the last release whose DVR stored live HLS, and
+// with the last release.
 func TestE2EStoredStreamCost(t *testing.T) {
-	const baseline, streams, whipStreams = "ed8f56ca", 16, 4
+	const baseline, streams, whipStreams = harness.FourthRelease, 16, 4
 	file, program, release := encodeLoop(t), gatewaytest.Build(t), harness.BuildRelease(t, baseline)
+	last := harness.BuildRelease(t, harness.LastRelease)
 	for _, s := range []struct {
 		name, fields string
 		flags        []string
@@ -159,6 +174,12 @@ func TestE2EStoredStreamCost(t *testing.T) {
 			ours, control := start(t, program, streams), start(t, release, streams)
 			sendRTMP(t, file, endless, ours, control)
 			wantRatios(t, baseline, measureCosts(t, ours, control), s.cpu, s.memory)
+			s.wantStored(ours, t)
+		})
+		t.Run(s.name+"-last-release", func(t *testing.T) {
+			ours, control := start(t, program, streams), start(t, last, streams)
+			sendRTMP(t, file, endless, ours, control)
+			wantRatios(t, harness.LastRelease, measureCosts(t, ours, control), 1.08, 1.15)
 			s.wantStored(ours, t)
 		})
 		t.Run(s.name+"-160", func(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 )
 
 // firstDVRRelease writes neither tombstones nor the owner of a prefix.
-const firstDVRRelease = "ed8f56ca"
+const firstDVRRelease = harness.FourthRelease
 
 // TestE2EStoredVideoLastsUntilItIsDeleted takes the video of an earlier release through an upgrade,
 // the loss of the registry, and a deletion that a crash interrupts.
