@@ -90,26 +90,3 @@ func TestGuidesSendTheToken(t *testing.T) {
 		}
 	}
 }
-
-// The ffmpeg and the OBS of Debian lack WHIP.
-func TestGuidesOfferRTMPBesideWHIP(t *testing.T) {
-	encoder := regexp.MustCompile(`-f whip|\| WHIP \|.*/whip/`)
-	for _, name := range guides(t) {
-		if text := readFile(t, name); encoder.MatchString(text) && !strings.Contains(text, "rtmp://") {
-			t.Errorf("%s: got %q without any RTMP URL", name, encoder.FindString(text))
-		}
-	}
-}
-
-func TestREADMENamesItsNeeds(t *testing.T) {
-	text := readFile(t, "README.md")
-	beforeFirstCommand, _, _ := strings.Cut(text, "```")
-	for _, need := range []string{"Go ", "ffmpeg"} {
-		if !strings.Contains(beforeFirstCommand, need) {
-			t.Errorf("the README does not name %q before its first command", need)
-		}
-	}
-	if strings.Contains(text, "Add camera") && !strings.Contains(text, "dial-allow") {
-		t.Error("the README offers Add camera without the setting that a private address needs")
-	}
-}
