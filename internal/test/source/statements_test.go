@@ -1,4 +1,5 @@
-package main
+// Package source checks the rules for source code that no linter knows.
+package source
 
 import (
 	"go/ast"
@@ -8,9 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 func TestHeadersHideNoEffects(t *testing.T) {
+	t.Chdir(testenv.ModuleDir(t))
 	err := filepath.WalkDir(".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err

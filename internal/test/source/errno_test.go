@@ -1,4 +1,4 @@
-package main
+package source
 
 import (
 	"io/fs"
@@ -7,11 +7,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // Windows never returns constants such as syscall.EADDRINUSE, so code that runs there must use errno.Is.
 func TestSystemErrorsArePortable(t *testing.T) {
 	comparison, ownSystem := regexp.MustCompile(`errors\.Is\([^|&\n]*, syscall\.E[A-Z]+\)`), regexp.MustCompile(`_(test|linux|darwin|unix)\.go$`)
+	t.Chdir(testenv.ModuleDir(t))
 	err := filepath.WalkDir(".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
