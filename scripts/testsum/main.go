@@ -1,11 +1,13 @@
 // Testsum runs the stages of a test tier and adds up the results.
 //
-//	testsum [-fuzz 3s [-fuzz-for regexp=10m]...] [-figures regexp] [-skipped file] [-record file] -- 'name: command'...
+//	testsum [-fuzz 3s [-fuzz-for regexp=10m]...] [-figures regexp] [-skipped file] [-record file] [-allow-empty] -- 'name: command'...
 //
 // Stages run in order, also after a failure. A command is split at spaces. If it
-// is go test, its tests are counted and it takes one more option: -only-tag=TAG
-// runs only the tests whose files need that build tag, or all tags of a list (write all
-// flags as -name=value). Any other command counts as one failure if it fails.
+// is go test, its tests are counted and it takes two more options: -only-tag=TAG
+// runs only the tests whose files need that build tag, or all tags of a list, and
+// -only-prefix=TEXT narrows those by their names (write all flags as -name=value). If no
+// test is left, the stage fails, except with -allow-empty. Any other command counts as one
+// failure if it fails.
 //
 // With -fuzz, every fuzz target of the module then runs for that long, or for the
 // time of the first -fuzz-for that matches its name.
@@ -49,6 +51,7 @@ func main() {
 	figures := flag.String("figures", "^$", "show the log of passing tests whose names match this `regexp`")
 	skipped := flag.String("skipped", "", "write the arguments of go test that select the skipped tests to this `file`")
 	record := flag.String("record", "", "write the result, wall time and CPU time of each test to this `file`")
+	allowEmpty := flag.Bool("allow-empty", false, "skip a stage whose -only-tag leaves no test")
 	flag.Parse()
 	show, err := regexp.Compile(*figures)
 	if err != nil {
@@ -57,7 +60,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	failed, err := run(ctx, os.Stdout, flag.Args(), options{fuzzPlan{*fuzz, overrides}, show, *skipped, *record})
+	failed, err := run(ctx, os.Stdout, flag.Args(), options{fuzzPlan{*fuzz, overrides}, show, *skipped, *record, *allowEmpty})
 	switch {
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "testsum:", err)
@@ -72,6 +75,7 @@ type options struct {
 	fuzz                    fuzzPlan
 	figures                 *regexp.Regexp
 	skippedFile, recordFile string
+	allowEmpty              bool
 }
 
 // run runs all stages and prints the summary.
@@ -85,7 +89,7 @@ func run(ctx context.Context, w io.Writer, operands []string, o options) (failed
 	}
 	start := time.Now()
 	sum := newTotals(&lockedWriter{w: w})
-	sum.figures = o.figures
+	sum.figures, sum.allowEmpty = o.figures, o.allowEmpty
 	if o.recordFile != "" {
 		sum.recorder, err = newRecorder(ctx, o.recordFile)
 		if err != nil {

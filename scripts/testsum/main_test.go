@@ -41,6 +41,7 @@ func TestRun(t *testing.T) {
 		operands   []string
 		fuzz       time.Duration
 		overrides  string // of -fuzz-for
+		allowEmpty bool
 		last       string
 		failed     int
 		shown      string // must be in the output
@@ -133,6 +134,17 @@ func TestRun(t *testing.T) {
 			shown:    "no test needs the build tag other",
 		},
 		{
+			name: "a prefix, -run and -skip all narrow a tag",
+			test: header,
+			operands: []string{
+				"prefix: go test -vet=off -tags=extra,second -only-tag=extra -only-prefix=TestB ./...",
+				"run: go test -vet=off -tags=extra,second -only-tag=extra -only-prefix=TestB -run=Tagged ./...",
+				"skip: go test -vet=off -tags=extra,second -only-tag=extra -skip=^Test ./...",
+			},
+			allowEmpty: true,
+			last:       "1 passed, 0 failed",
+		},
+		{
 			name:     "stages continue after a failing command",
 			operands: []string{"first: go no-such-command", "second: go version", "third: no-such-program"},
 			last:     "0 passed, 2 failed",
@@ -193,7 +205,7 @@ func TestRun(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			failed, err := run(t.Context(), &out, tt.operands, options{fuzz: fuzzPlan{tt.fuzz, overrides}, figures: regexp.MustCompile("^TestFigures")})
+			failed, err := run(t.Context(), &out, tt.operands, options{fuzz: fuzzPlan{tt.fuzz, overrides}, figures: regexp.MustCompile("^TestFigures"), allowEmpty: tt.allowEmpty})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -33,6 +34,9 @@ func (s *totals) runStage(ctx context.Context, st stage) error {
 		args, err := expandOnlyTag(ctx, st.command[2:])
 		if err == nil {
 			return s.goTest(ctx, args)
+		}
+		if s.allowEmpty && errors.Is(err, errNoTests) {
+			return nil
 		}
 		s.countFailure(st.name, err)
 		return context.Cause(ctx)

@@ -25,9 +25,10 @@ func (e event) key() string { return e.Package + " " + e.Test }
 
 // totals counts test events and prints the relevant output.
 type totals struct {
-	w       io.Writer
-	figures *regexp.Regexp // names of tests whose log is shown; nil: none
-	stage   string         // the name of the running one
+	w          io.Writer
+	figures    *regexp.Regexp // names of tests whose log is shown; nil: none
+	stage      string         // the name of the running one
+	allowEmpty bool           // a stage whose filter matches no test does not fail
 
 	mu                      sync.Mutex // guards the fields below, as fuzz targets run concurrently
 	ended                   int        // finished tests, with any result
