@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,10 +20,7 @@ import (
 
 // New nodes form one cluster, whatever their start order and timing.
 func TestBootstrapInAnyOrder(t *testing.T) {
-	rounds := 4
-	if os.Getenv("SLUICE_LONG") != "" {
-		rounds = 100
-	}
+	rounds := testwait.Size(4, 100)
 	for round := range rounds {
 		for _, tc := range []struct{ nodes, expect int }{{3, 3}, {5, 3}} {
 			t.Run(fmt.Sprint(tc.nodes, "/", round), func(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -214,10 +213,7 @@ func (a *chaosCluster) withNetFault(c *Config) {
 func TestLinearizableUnderFaults(t *testing.T) { simulate(t, testLinearizableUnderFaults) }
 
 func testLinearizableUnderFaults(t *testing.T) {
-	faults, pause := 2*faultKinds, 150
-	if os.Getenv("SLUICE_LONG") != "" {
-		faults, pause = 6*faultKinds, 5
-	}
+	faults, pause := testwait.Size(2, 6)*faultKinds, testwait.Size(150, 5)
 	a := &chaosCluster{t: t, switches: map[string]*netSwitch{}, pause: pause}
 	a.testNodes = startCluster(t, 3, a.withNetFault)
 	for i, s := range a.testNodes {

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 const crashDir = "SLUICE_TEST_CRASH_DIR"
@@ -111,10 +113,7 @@ func runAndKill(t *testing.T, dir string, after int) []ackedWrite {
 
 func TestKilledNodeKeepsAcknowledgedWrites(t *testing.T) {
 	dir := t.TempDir()
-	rounds := 5
-	if os.Getenv("SLUICE_LONG") != "" {
-		rounds = 50
-	}
+	rounds := testwait.Size(5, 50)
 	rnd := rand.New(rand.NewPCG(1, 0))
 	var all []ackedWrite
 	for kill := range rounds {

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // model is a minimal reference implementation of the registry.
@@ -250,10 +251,8 @@ func drawCommand(t *rapid.T, m *model) (kind, any) {
 }
 
 func TestModel(t *testing.T) {
-	if os.Getenv("SLUICE_LONG") == "" {
-		if err := flag.Set("rapid.checks", "30"); err != nil {
-			t.Fatal(err)
-		}
+	if err := flag.Set("rapid.checks", testwait.Size("30", "100")); err != nil {
+		t.Fatal(err)
 	}
 	rapid.Check(t, func(rt *rapid.T) {
 		fsm := newMachine(t, nil)

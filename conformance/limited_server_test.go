@@ -133,9 +133,6 @@ func TestLimitedServers(t *testing.T) { checkLimitedServers(t, untimed) }
 
 func checkLimitedServers(t *testing.T, include func(conformance.Check) bool) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs a part of the suite six times")
-	}
 	fragments := []string{
 		"WHIP-ETAG", "WHIP-PATCH", "WHIP-TRK", "WHIP-RST", "WHIP-DEL", "WHIP-CORS", "WHIP-PROB", "WHIP-EXT", "WHIP-HTTP",
 		"WHEP-PATCH", "WHEP-TRK", "WHEP-RST", "WHEP-DEL", "WHEP-EXT",

@@ -76,9 +76,6 @@ var (
 )
 
 func TestNaive(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for timers of the server")
-	}
 	t.Parallel()
 	checkNaive(t)
 }

@@ -1,4 +1,4 @@
-//go:build e2e && chart && linux
+//go:build e2e && long && linux
 
 package deploy_test
 

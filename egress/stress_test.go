@@ -10,7 +10,6 @@ import (
 	mrand "math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,8 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
+
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestStress concurrently starts, stops and moves viewers, switches their sources and
@@ -361,10 +362,7 @@ func (s *stress) isStopped() bool {
 // run runs for 1.5 s, or for 30 s with SLUICE_LONG.
 func (s *stress) run(closed func()) {
 	s.t.Helper()
-	length := 1500 * time.Millisecond
-	if os.Getenv("SLUICE_LONG") != "" {
-		length = 30 * time.Second
-	}
+	length := testwait.Size(1500*time.Millisecond, 30*time.Second)
 	var actors sync.WaitGroup
 	for i, track := range s.tracks {
 		actors.Go(func() {

@@ -3,7 +3,6 @@ package events_test
 import (
 	"context"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestFanOut sends 50 messages a second to 30 listeners for 1 s, or to 500 for 10 s
@@ -18,10 +18,7 @@ import (
 // logged.
 func TestFanOut(t *testing.T) {
 	const rate = 50
-	listeners, messages := 30, rate
-	if os.Getenv("SLUICE_LONG") != "" {
-		listeners, messages = 500, 10*rate
-	}
+	listeners, messages := testwait.Size(30, 500), testwait.Size(1, 10)*rate
 	h := events.NewHub(events.Config{MaxEvents: messages})
 	srv := serve(t, h)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

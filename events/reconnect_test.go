@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // killingProxy is a TCP proxy that cuts its connections after a random number of bytes.
@@ -115,10 +115,7 @@ type brokenError struct{ error }
 // or 1,000 with SLUICE_LONG=1. Each client's log must end up equal to the server's.
 func TestKilledConnectionsLoseNothing(t *testing.T) {
 	const clients = 9
-	kills := int64(150)
-	if os.Getenv("SLUICE_LONG") != "" {
-		kills = 1000
-	}
+	kills := testwait.Size(int64(150), 1000)
 	var log []events.Event
 	h := events.NewHub(events.Config{
 		MaxEvents: 1 << 20, MaxBytes: 1 << 30,

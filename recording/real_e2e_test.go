@@ -5,18 +5,18 @@ package recording_test
 import (
 	"fmt"
 	"image/jpeg"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 // driftDuration is long enough for clocks to drift apart by 30 ms, or by 360 ms with
 // SLUICE_LONG.
-var driftDuration = map[bool]time.Duration{false: 5 * time.Minute, true: time.Hour}[os.Getenv("SLUICE_LONG") != ""]
+var driftDuration = testwait.Size(5*time.Minute, time.Hour)
 
 // clips caches encoded clips. The tests of this package do not run in parallel.
 var clips = make(map[string]*recordingtest.Clip)

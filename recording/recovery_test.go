@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/finisher"
 	"github.com/sluicemedia/sluice/recording/recorder"
@@ -65,10 +66,7 @@ func TestKilledBeforeAnnouncement(t *testing.T) {
 // TestCuts truncates an open spool file at random offsets, 200 of them with
 // SLUICE_LONG. All clusters before the cut must be in the finished file.
 func TestCuts(t *testing.T) {
-	cuts := 10
-	if os.Getenv("SLUICE_LONG") != "" {
-		cuts = 200
-	}
+	cuts := testwait.Size(10, 200)
 	runFixture(t, func(b *fixture, n *node) {
 		video, audio := b.avSenders(0, 0)
 		video.Late, audio.Late = ms, ms // avoid sending at the same instant as a write

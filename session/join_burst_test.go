@@ -1,7 +1,6 @@
 package session_test
 
 import (
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -16,10 +15,7 @@ import (
 // burstSize returns how many viewers join in the burst, how many watch meanwhile, and the
 // interval between joins. With SLUICE_LONG, a thousand join in ten seconds.
 func burstSize() (joining, watching int, every time.Duration) {
-	if os.Getenv("SLUICE_LONG") != "" {
-		return 1000, 50, 10 * time.Millisecond
-	}
-	return 40, 4, 0
+	return testwait.Size(40, 1000), testwait.Size(4, 50), testwait.Size(0, 10*time.Millisecond)
 }
 
 // watcher is a viewer that counts gaps in the sequence numbers that it receives.

@@ -14,10 +14,7 @@ import (
 
 // Publishers that connect and leave do not leak goroutines.
 func TestPublisherRounds(t *testing.T) {
-	rounds := 12
-	if testing.Short() {
-		rounds = 5
-	}
+	const rounds = 12
 	table := newTable(t, nil)
 	round := func(n int) {
 		p := publish(t, table, publisherOptions{}).awaitConnected()

@@ -1,4 +1,4 @@
-//go:build e2e && coturn && linux
+//go:build e2e && long && bench && linux
 
 package turnsrv_test
 

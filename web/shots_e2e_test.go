@@ -1,4 +1,4 @@
-//go:build e2e && shots
+//go:build e2e && long
 
 package web_test
 
@@ -16,7 +16,7 @@ import (
 )
 
 // TestScreenshots saves screenshots of the pages in their main states to the directory
-// SLUICE_WEB_SHOTS. It asserts nothing, so it has its own build tag.
+// SLUICE_WEB_SHOTS. It asserts nothing, so no tier runs it.
 func TestScreenshots(t *testing.T) {
 	dir := os.Getenv("SLUICE_WEB_SHOTS")
 	if dir == "" {

@@ -115,7 +115,7 @@ func run(t *testing.T, target conformance.Target) map[string]conformance.Result 
 // TestE2EUnmutated checks that a proxy without a fault does not change any result.
 func TestE2EUnmutated(t *testing.T) {
 	t.Parallel()
-	want := runDirect(t, backend(t, ""), testing.Short())
+	want := runDirect(t, backend(t, ""), false)
 	// Use a new node, because the first one now rate-limits this address.
 	for id, got := range runWithFault(t, backend(t, ""), "", slices.Collect(maps.Keys(want))) {
 		if got.Result != want[id].Result && want[id].Result != conformance.Fail {
@@ -125,7 +125,7 @@ func TestE2EUnmutated(t *testing.T) {
 }
 
 // TestE2EFaults tries a third of the faults, beside the quick checks. The commit chooses which, so
-// that a run can be repeated. TestE2EAllFaults tries all, beside every MUST check.
+// that a run can be repeated. TestE2ESoakAllFaults tries all, beside every MUST check.
 func TestE2EFaults(t *testing.T) {
 	t.Parallel()
 	const share = 3

@@ -1,4 +1,4 @@
-//go:build e2e && long && soak
+//go:build e2e && long
 
 package mutant_test
 
@@ -8,4 +8,4 @@ import (
 	"github.com/sluicemedia/sluice/conformance/mutant"
 )
 
-func TestE2EAllFaults(t *testing.T) { tryFaults(t, mutant.Faults, testing.Short()) }
+func TestE2ESoakAllFaults(t *testing.T) { tryFaults(t, mutant.Faults, false) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // The race detector would make this simulation take very long.
@@ -69,14 +70,14 @@ func playTrace(t *testing.T, trace []gatewaytest.Stretch, options ...func(*viewe
 func TestBadLinks(t *testing.T) {
 	// These links stay for 20 s or more near the rate of the middle layer, and reach only this share.
 	misses := map[uint64]float64{15: 0.94, 5078: 0.92, 5091: 0.89}
-	for _, first := range []uint64{0, 1000, 5000, 5050}[:long(1, 4)] {
+	for _, first := range []uint64{0, 1000, 5000, 5050}[:testwait.Size(1, 4)] {
 		t.Run(fmt.Sprint("from seed ", first), func(t *testing.T) {
-			traces, better, near, most := long(3, 50), 0, 0, 0
+			traces, better, near, most := testwait.Size(3, 50), 0, 0, 0
 			var sums [2]float64
 			for i := range uint64(traces) {
 				trace := gatewaytest.BadLink(first + i)
 				seen, best, carried, bestAudio := playTrace(t, trace), 0.0, 0.0, 0
-				for _, rid := range []string{"l", "m", "h"}[:long(2, 3)] { // no trace can carry "h"
+				for _, rid := range []string{"l", "m", "h"}[:testwait.Size(2, 3)] { // no trace can carry "h"
 					fixed := playTrace(t, trace, pinned(rid))
 					if fixed.score() > best {
 						best, bestAudio = fixed.score(), len(fixed.audio)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -101,7 +102,7 @@ func (p *participant) watch(d time.Duration) (got period) {
 // without loss or freezes.
 func (p *participant) settles(what string, within time.Duration, layers ...int) {
 	p.Helper()
-	change, steady := p.watch(within), p.watch(time.Duration(long(3, 40))*second)
+	change, steady := p.watch(within), p.watch(time.Duration(testwait.Size(3, 40))*second)
 	p.Logf("%s: layers %v after %d changes, %d drops and a freeze of %v; then %d changes, %d drops and a freeze of %v; estimate %d",
 		what, change.layers, change.changes, change.dropped, change.freeze, steady.changes, steady.dropped, steady.freeze, p.tiles[0].reception().Estimate)
 	spare := 0 // changes of the tiles that get the remainder
@@ -116,7 +117,7 @@ func (p *participant) settles(what string, within time.Duration, layers ...int) 
 func forSeeds(t *testing.T, test func(*testing.T, uint64)) {
 	t.Helper()
 	t.Parallel()
-	for seed := range uint64(long(1, 12)) {
+	for seed := range uint64(testwait.Size(1, 12)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { test(t, seed) })
 	}
 }

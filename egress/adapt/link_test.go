@@ -2,7 +2,6 @@ package adapt_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -11,16 +10,10 @@ import (
 
 	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
 )
-
-func long(short, full int) int {
-	if os.Getenv("SLUICE_LONG") != "" {
-		return full
-	}
-	return short
-}
 
 // want checks the sequence of layers shown, the time until the last one, and the
 // longest freeze.
@@ -49,7 +42,7 @@ func TestDownAndUp(t *testing.T) {
 		{5000, 800, 60 * ms, 800 * ms, middle},
 		{5000, 800, 2 * second, 800 * ms, middle},
 	} {
-		for phase := range time.Duration(long(1, 8)) { // vary the phase of keyframes and feedback
+		for phase := range time.Duration(testwait.Size(1, 8)) { // vary the phase of keyframes and feedback
 			t.Run(fmt.Sprint(c.fast, c.slow, c.queue), func(t *testing.T) {
 				simulate(t, simulcast(), func(w *simulation) {
 					link := constrained(c.slow)
@@ -83,7 +76,7 @@ func TestNoFalseAlarm(t *testing.T) {
 			simulate(t, simulcast(), func(w *simulation) {
 				v := w.addViewer(constrained(0))
 				v.watch(2 * second)
-				w.want(name, v.watchOver(link, time.Duration(long(20, 300))*second), 3*second, 5*second, high)
+				w.want(name, v.watchOver(link, time.Duration(testwait.Size(20, 300))*second), 3*second, 5*second, high)
 			})
 		})
 	}
@@ -309,7 +302,7 @@ func TestManyChanges(t *testing.T) {
 	simulate(t, simulcast(), func(w *simulation) {
 		v := w.addViewer(constrained(0))
 		v.watch(2 * second)
-		changes, from := long(60, 1000), time.Now()
+		changes, from := testwait.Size(60, 1000), time.Now()
 		for i := range changes {
 			pinned(w.encoders[i%3].RID)(v)
 			sleep(211 * ms)

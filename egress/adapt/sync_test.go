@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // worstSkew returns how far the frames' timestamps move against their capture times. A player
@@ -23,7 +24,7 @@ func worstSkew(v gatewaytest.Viewing) (worst time.Duration) {
 func TestLipSync(t *testing.T) {
 	cycle := func(every time.Duration) func(*simulation, *viewer) {
 		return func(w *simulation, v *viewer) {
-			for i := range long(12, 300) {
+			for i := range testwait.Size(12, 300) {
 				pinned(w.encoders[i%3].RID)(v)
 				sleep(every)
 			}
@@ -36,7 +37,7 @@ func TestLipSync(t *testing.T) {
 		"back to a recent keyframe": {false, cycle(61 * ms)},
 		"periodic keyframes":        {true, cycle(710 * ms)},
 		"bad links": {false, func(_ *simulation, v *viewer) {
-			for seed := range uint64(long(1, 20)) {
+			for seed := range uint64(testwait.Size(1, 20)) {
 				for _, s := range gatewaytest.BadLink(seed) {
 					v.watchOver(s.Impairment, s.Lasts/8)
 				}

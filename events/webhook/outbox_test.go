@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -262,10 +261,7 @@ func TestBurstLargerThanBatch(t *testing.T) {
 
 // A file full of expired events does not delay Open for long.
 func TestLongOutage(t *testing.T) {
-	events := 5000 // more than one transaction expires
-	if os.Getenv("SLUICE_LONG") != "" {
-		events = 100_000
-	}
+	events := testwait.Size(5000, 100_000) // more than one transaction expires
 	r := newReceiver(t)
 	r.respondWith(status(http.StatusServiceUnavailable))
 	cfg := fastConfig(t, r.server.URL)

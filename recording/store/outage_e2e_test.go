@@ -4,10 +4,10 @@ package store_test
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/store"
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
@@ -16,12 +16,8 @@ import (
 // or with SLUICE_LONG for ten minutes and with the default backoff.
 func TestE2EStoreDown(t *testing.T) {
 	r := newFixture(t, partSize+twoParts)
-	outage, cfg := time.Second, r.cfg
-	cfg.MaxWait = 100 * time.Millisecond
-	if os.Getenv("SLUICE_LONG") != "" {
-		defaults := store.DefaultConfig()
-		outage, cfg.MinWait, cfg.MaxWait = 10*time.Minute, defaults.MinWait, defaults.MaxWait
-	}
+	outage, cfg, defaults := testwait.Size(time.Second, 10*time.Minute), r.cfg, store.DefaultConfig()
+	cfg.MinWait, cfg.MaxWait = testwait.Size(cfg.MinWait, defaults.MinWait), testwait.Size(100*time.Millisecond, defaults.MaxWait)
 	r.Inject(func(q storetest.Request) storetest.Fault {
 		if q.Op != storetest.UploadPart || q.N != 2 {
 			return storetest.Pass

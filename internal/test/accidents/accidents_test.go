@@ -21,12 +21,13 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var (
 	// Of the default seeds, 4 fails if a mismatch with the registry deletes video, and 18 if a backup is
 	// deleted by its ID alone. Choose them again after a change to what is drawn.
-	seedList = flag.String("seeds", "0-6,8,18", "the seeds, such as 0-99,417")
+	seedList = flag.String("seeds", "0-6,8,18"+testwait.Size("", ",+500"), "the seeds, such as 0-99,417, or +500 for new ones")
 	showLogs = flag.Bool("logs", false, "print the nodes' logs among the steps")
 )
 

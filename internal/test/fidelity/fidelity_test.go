@@ -14,10 +14,11 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var (
-	seedList = flag.String("seeds", "0,2,5,7,11,18,21,31,362,414,487", "the seeds, such as 0-99,417")
+	seedList = flag.String("seeds", "0,2,5,7,11,18,21,31,362,414,487"+testwait.Size("", ",+500"), "the seeds, such as 0-99,417, or +500 for new ones")
 	showLogs = flag.Bool("logs", false, "print the nodes' logs, the playlists and the recordings' manifests")
 )
 

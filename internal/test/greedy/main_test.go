@@ -46,7 +46,7 @@ func selectedSeeds(t *testing.T) (seeds []int) {
 	t.Helper()
 	list := *seedsFlag
 	if list == "" {
-		list = []string{shortSeeds, longSeeds}[testwait.Size(0, 1)]
+		list = testwait.Size(shortSeeds, longSeeds)
 	}
 	for item := range strings.SplitSeq(list, ",") {
 		if !strings.Contains(item, "-") {

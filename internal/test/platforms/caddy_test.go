@@ -1,4 +1,4 @@
-//go:build e2e && platforms && linux && amd64
+//go:build e2e && long && linux && amd64
 
 package platforms_test
 

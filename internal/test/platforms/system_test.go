@@ -1,4 +1,4 @@
-//go:build e2e && platforms && linux && amd64
+//go:build e2e && long && linux && amd64
 
 // Package platforms_test runs the builds for other platforms under emulators, the pages in WebKit,
 // and a node behind Caddy. docs/reference/tested.md says what that shows.

@@ -4,7 +4,7 @@
 // The seed decides the actions and their timing, but not the order of goroutines or Raft's
 // timeouts, so a failure may need several runs of its seed:
 //
-//	go test ./internal/test/simulation -first=17 -seeds=1 -count=20 -logs
+//	go test ./internal/test/simulation -run Simulation -seeds=17 -count=20 -logs
 package simulation
 
 import (
@@ -20,9 +20,8 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("first", 0, "the first seed")
-	seedCount = flag.Int("seeds", testwait.Size(4, 200), "the number of seeds")
-	showLogs  = flag.Bool("logs", false, "print the nodes' logs among the steps")
+	seedList = flag.String("seeds", "0-3"+testwait.Size("", ",+200"), "the seeds, such as 0-99,417, or +500 for new ones")
+	showLogs = flag.Bool("logs", false, "print the nodes' logs among the steps")
 )
 
 const stepsPerSeed = 15
@@ -69,8 +68,7 @@ var actions = []struct {
 }
 
 func TestSimulation(t *testing.T) {
-	for i := range *seedCount {
-		seed := *firstSeed + uint64(i)
+	for _, seed := range sim.ParseSeeds(t, *seedList) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			sim.Run(t, func(t *testing.T) { newWorld(t, seed, "auto", "always").run() })

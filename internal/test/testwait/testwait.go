@@ -12,8 +12,9 @@ import (
 // slow the machine is.
 const HangGuard = 30 * time.Second
 
-// Size returns short in make test and full in the longer tiers.
-func Size[T ~int | ~int64](short, full T) T {
+// Size returns short in make test and full in the longer tiers. It is the only way in which a
+// test chooses its size: make test-release repeats the packages that call it.
+func Size[T any](short, full T) T {
 	if os.Getenv("SLUICE_LONG") != "" {
 		return full
 	}

@@ -1,13 +1,13 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package adapt_test
 
 import "testing"
 
-func TestE2EAdaptManyChanges(t *testing.T) {
+func TestE2ESoakAdaptManyChanges(t *testing.T) {
 	newAdaptLab(t).changeLayers(1000)
 }
 
-func TestE2EREMBWithoutExtension(t *testing.T) {
+func TestE2ESoakREMBWithoutExtension(t *testing.T) {
 	newREMBLab(t).followLink("extension")
 }

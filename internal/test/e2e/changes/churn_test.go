@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package changes_test
 
@@ -21,9 +21,9 @@ type footprint struct {
 	heap, rss         float64 // bytes; the heap is measured after a collection
 }
 
-// TestE2EChurn connects and disconnects publishers and viewers in three ways: DELETE,
+// TestE2ESoakChurn connects and disconnects publishers and viewers in three ways: DELETE,
 // close_notify, and both. The node's footprint must return to its earlier size.
-func TestE2EChurn(t *testing.T) {
+func TestE2ESoakChurn(t *testing.T) {
 	warmUp, rounds := 100, 1000
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	churn(t, node, warmUp, 0)

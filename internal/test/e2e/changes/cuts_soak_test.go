@@ -1,8 +1,8 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package changes_test
 
 import "testing"
 
-// TestE2EThousandCuts is TestE2ECuts for faults that accumulate.
-func TestE2EThousandCuts(t *testing.T) { cutBetweenFilms(t, 1000) }
+// TestE2ESoakThousandCuts is TestE2ECuts for faults that accumulate.
+func TestE2ESoakThousandCuts(t *testing.T) { cutBetweenFilms(t, 1000) }

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package changes_test
 
@@ -10,9 +10,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// TestE2EPageMoveFreeze compares a page that moves with one that plays the same film
+// TestE2EControlPageMoveFreeze compares a page that moves with one that plays the same film
 // undisturbed.
-func TestE2EPageMoveFreeze(t *testing.T) {
+func TestE2EControlPageMoveFreeze(t *testing.T) {
 	const frame = time.Second / 30
 	const moveFreeze = 150 * time.Millisecond
 	film := encodeFilm(t)

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package cluster_test
 
@@ -14,9 +14,9 @@ import (
 // restartFreeze is how long video may freeze when its node restarts.
 const restartFreeze = 100 * time.Millisecond
 
-// TestE2EClusterRestartFreeze restarts the owner of a room again and again. The control is a
+// TestE2EControlClusterRestartFreeze restarts the owner of a room again and again. The control is a
 // node that forwards the same frames to as many viewers, and keeps running.
-func TestE2EClusterRestartFreeze(t *testing.T) {
+func TestE2EControlClusterRestartFreeze(t *testing.T) {
 	const restarting, control = 0, 1
 	film := gatewaytest.StartStudio(t, numberedFilm(t))
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})

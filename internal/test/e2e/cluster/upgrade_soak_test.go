@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package cluster_test
 
@@ -8,9 +8,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// TestE2EClusterUpgradeFromOlderReleases is TestE2EClusterUpgrade for the releases before the last.
-func TestE2EClusterUpgradeFromOlderReleases(t *testing.T) {
-	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease} {
+// TestE2ESoakClusterUpgradeFromOlderReleases is TestE2EClusterUpgrade for the releases before the last.
+func TestE2ESoakClusterUpgradeFromOlderReleases(t *testing.T) {
+	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease} {
 		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
 	}
 }

@@ -15,7 +15,7 @@ import (
 // the code that diagnoses the causes.
 type listedFault struct {
 	id    string
-	short bool // also injected with -short
+	short bool // also injected at the short size
 	role  string
 	// description says what is wrong, and injection how a test causes it.
 	description, injection string

@@ -62,11 +62,11 @@ func (f listedFault) observe(probe causeProbe) diagnosis {
 func (f listedFault) needsTCP() bool { return strings.HasPrefix(f.id, "tcp-") }
 
 // TestListedFaults requires that each fault is diagnosed within 5 s, with the right cause and no
-// other. With -short it injects twelve.
+// other. At the short size it injects twelve.
 func TestListedFaults(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
-		faults := slices.DeleteFunc(listFaults(t), func(f listedFault) bool { return f.needsTCP() || testing.Short() && !f.short })
+		faults := slices.DeleteFunc(listFaults(t), func(f listedFault) bool { return f.needsTCP() || !testwait.Size(f.short, true) })
 		for _, v := range diagnose(t, faults) {
 			if !v.isCorrect() || v.took > v.after+maxDetectionDelay {
 				t.Errorf("%v; want only that cause, within %v", v, v.after+maxDetectionDelay)

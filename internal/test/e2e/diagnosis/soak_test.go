@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package diagnosis_test
 
@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestE2EHealthyMinute(t *testing.T) {
+func TestE2ESoakHealthyMinute(t *testing.T) {
 	for _, p := range commonPublishers() {
 		t.Run(p.name, func(t *testing.T) { p.playsWithoutCause(t, time.Minute) })
 	}

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package direct_test
 
@@ -16,7 +16,7 @@ const maxMoveGap = 500 * time.Millisecond
 
 // A direct call outgrows its limit and becomes direct again, five times. The control is another
 // direct call in the same browser, which nothing disturbs.
-func TestE2EDirectCallMovesWithoutAGap(t *testing.T) {
+func TestE2EControlDirectCallMovesWithoutAGap(t *testing.T) {
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	start := func(camera string) (*harness.DirectCall, []*harness.Guest) {
 		c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto"`)

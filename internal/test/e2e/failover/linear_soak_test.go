@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package failover_test
 
@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 )
 
-// TestE2EClusterLinearSoak is TestE2EClusterLinear with five minutes of random faults.
-func TestE2EClusterLinearSoak(t *testing.T) {
+// TestE2ESoakClusterLinear is TestE2EClusterLinear with five minutes of random faults.
+func TestE2ESoakClusterLinear(t *testing.T) {
 	checkLinearizable(t, 8, 0, func(p *placementClients) {
 		rnd := rand.New(rand.NewPCG(7, 7))
 		between := func(least, most time.Duration) time.Duration {

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package hls_test
 
@@ -67,7 +67,7 @@ func compareHLS(t *testing.T, player, control barcodePlayer) {
 }
 
 // The control plays directly from the node. 15 fps is the lowest rate with the shortest hold-back.
-func TestE2EHLSNginxAgainstTheNode(t *testing.T) {
+func TestE2EControlHLSNginxAgainstTheNode(t *testing.T) {
 	direct := startBarcodeShow(t, 15, gatewaytest.BinaryOptions{})
 	cached := direct.behindNginx(t)
 	player, control := cached.play(), direct.play()
@@ -75,7 +75,7 @@ func TestE2EHLSNginxAgainstTheNode(t *testing.T) {
 	compareHLS(t, player, control)
 }
 
-func TestE2EHLSAgainstTheLastRelease(t *testing.T) {
+func TestE2EControlHLSAgainstTheLastRelease(t *testing.T) {
 	released := startBarcodeShow(t, 15, gatewaytest.BinaryOptions{Command: []string{harness.BuildRelease(t, harness.LastRelease)}})
 	current := startBarcodeShow(t, 15, gatewaytest.BinaryOptions{})
 	compareHLS(t, current.play(), released.play())

@@ -1,4 +1,4 @@
-//go:build e2e && long && (soak || bench) && linux
+//go:build e2e && long && linux
 
 package hls_test
 

@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package hls_test
 
@@ -14,9 +14,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
-// TestE2EHLSMemory watches a node that transcodes, makes AAC and serves changing viewers.
+// TestE2ESoakHLSMemory watches a node that transcodes, makes AAC and serves changing viewers.
 // SLUICE_SOAK sets the time after the warm-up, such as 30m.
-func TestE2EHLSMemory(t *testing.T) {
+func TestE2ESoakHLSMemory(t *testing.T) {
 	const warmUp = 150 * time.Second // the packager and the cache keep 60 s each
 	soak, err := time.ParseDuration(cmp.Or(os.Getenv("SLUICE_SOAK"), "3m"))
 	if err != nil {

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package latency_test
 
@@ -12,7 +12,7 @@ import (
 )
 
 // The control is a browser that is forced to play without a buffer.
-func TestE2ELowest(t *testing.T) {
+func TestE2EControlLowest(t *testing.T) {
 	node := startShow(t, "lowest")
 	began := time.Now()
 	plain := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package latency_test
 

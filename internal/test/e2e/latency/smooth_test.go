@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package latency_test
 
@@ -33,8 +33,8 @@ func jitteryLinks() []viewerLink {
 	}
 }
 
-// TestE2ESmooth compares five seconds of each join with those of a page on a steady link.
-func TestE2ESmooth(t *testing.T) {
+// TestE2EControlSmooth compares five seconds of each join with those of a page on a steady link.
+func TestE2EControlSmooth(t *testing.T) {
 	node := startShow(t, "smooth")
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	for _, link := range jitteryLinks() {

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package lipsync_test
 
@@ -20,7 +20,7 @@ const (
 
 // A viewer who starts from the keyframe cache has lip sync as soon as the video is live. The control
 // joins at the same time. It plays the last release, and a stream of keyframes, which has no backlog.
-func TestE2ELipSyncAfterJoin(t *testing.T) {
+func TestE2EControlLipSyncAfterJoin(t *testing.T) {
 	const length, marks = 4 * time.Minute, 5
 	studios := [2]studio{
 		startStudio(t, gatewaytest.Build(t), length, joinGOP),

@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package lipsync_test
 
@@ -10,7 +10,7 @@ import (
 )
 
 // A clock that is 0.1 % off gains or loses 0.9 s in the 15 minutes.
-func TestE2EClockDrift(t *testing.T) {
+func TestE2ESoakClockDrift(t *testing.T) {
 	wantSyncedRecordings(t, testwait.Size(20*time.Second, 15*time.Minute),
 		encoder{"rtmp-exact", "rtmp", "-re"},
 		encoder{"rtmp-fast", "rtmp", "-readrate 1.001"},

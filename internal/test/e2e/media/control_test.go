@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package media_test
 
@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
 
-// TestE2EFirstFrameAgainstRelease joins this tree and the last release in turns.
-func TestE2EFirstFrameAgainstRelease(t *testing.T) {
+// TestE2EControlFirstFrameAgainstRelease joins this tree and the last release in turns.
+func TestE2EControlFirstFrameAgainstRelease(t *testing.T) {
 	const margin = 200 * time.Millisecond // half the limit of the median
 	c := h264Clip(t, "640x360", "800k")
 	shows := []*show{startChromiumShow(t, nil, c), startChromiumShow(t, []string{harness.BuildRelease(t, harness.LastRelease)}, c)}
@@ -39,9 +39,9 @@ func longestFreeze(p *gatewaytest.Page, from, to time.Time) time.Duration {
 	return gatewaytest.NewViewing(shown, from, to).Freeze()
 }
 
-// TestE2ELayerSwitchFreeze compares a page that switches layers with one that does not. The old
+// TestE2EControlLayerSwitchFreeze compares a page that switches layers with one that does not. The old
 // layer continues until the new one has a keyframe.
-func TestE2ELayerSwitchFreeze(t *testing.T) {
+func TestE2EControlLayerSwitchFreeze(t *testing.T) {
 	const margin = 300 * time.Millisecond
 	node, b := startLayerNode(t), gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	layers := publishOBSLayers(t, node, "switched")

@@ -1,4 +1,4 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package network_test
 
@@ -7,6 +7,6 @@ import "testing"
 // soakFrames is a minute of video.
 const soakFrames = 1800
 
-func TestE2ELossTowardsServerSoak(t *testing.T) { checkLossTowardsServer(t, soakFrames) }
+func TestE2ESoakLossTowardsServer(t *testing.T) { checkLossTowardsServer(t, soakFrames) }
 
-func TestE2ELossTowardsViewerSoak(t *testing.T) { checkLossTowardsViewer(t, soakFrames) }
+func TestE2ESoakLossTowardsViewer(t *testing.T) { checkLossTowardsViewer(t, soakFrames) }

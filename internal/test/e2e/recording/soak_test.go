@@ -1,7 +1,7 @@
-//go:build e2e && long && soak && linux
+//go:build e2e && long && linux
 
 package recording_test
 
 import "testing"
 
-func TestE2ERecordManyKills(t *testing.T) { killRecorders(t, 5, 40) }
+func TestE2ESoakRecordManyKills(t *testing.T) { killRecorders(t, 5, 40) }

@@ -1,4 +1,4 @@
-//go:build e2e && long && control && linux
+//go:build e2e && long && linux
 
 package transcode_test
 
@@ -51,7 +51,7 @@ func observeLadder(t *testing.T, period time.Duration, pages map[int]*gatewaytes
 
 // The control plays the source, so it depends neither on the link nor on ffmpeg. The source is
 // small, because pages that decode and paint 720p take the CPU from ffmpeg, whose priority is lower.
-func TestE2ETranscodeWeakLinkAgainstTheSource(t *testing.T) {
+func TestE2EControlTranscodeWeakLinkAgainstTheSource(t *testing.T) {
 	const margin = 500 * time.Millisecond // the limit of 700 ms, less three frames
 	file := harness.LadderFileAt(t, "640x360", 800, 15)
 	ladderVersions(t, func(t *testing.T, program string) {
