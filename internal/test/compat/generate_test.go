@@ -1,4 +1,4 @@
-//go:build linux && pin
+//go:build e2e && linux && pin
 
 package compat
 
@@ -67,7 +67,7 @@ func TestPin(t *testing.T) {
 	g.start(sealing)
 	g.observe(finished, interrupted)
 	g.observeComposed(composed)
-	g.want.DVR = []dvrRoom{g.observeDVR("dvr-in-snapshot"), g.observeDVR("dvr-in-log")}
+	g.want.DVR = []dvrRoom{g.observeDVR("dvr-in-snapshot"), g.observeDVR("dvr-in-log"), g.observeDVR(encoderRoom)}
 	g.want.Deliveries = map[string]string{}
 	for id, body := range received.Range {
 		var event struct{ Time time.Time }
@@ -143,13 +143,16 @@ func (g *generator) write(dir, name, text string) {
 	must(g.t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 }
 
-// start runs a node in g.dir. Paths are relative, so that none is stored.
+// nodeFlags have relative paths, so that none of this machine's is stored.
+var nodeFlags = []string{
+	"--data=data", "--turn=off", "--auth-token-file=keys", "--auth-key-file=jwt-secret", "--record-min-free=0", "--record-ffmpeg=off",
+	"--webhook-url=" + receiverURL, "--webhook-secret-file=webhook-secret", "--dial-allow=" + remoteAddress,
+	"--rtmp=off", // rooms would have an RTMP URL only if port 1935 is free
+}
+
+// start runs a node in g.dir.
 func (g *generator) start(flags ...string) {
-	g.node = gatewaytest.StartBinary(g.t, gatewaytest.BinaryOptions{Command: []string{g.program}, Dir: g.dir, Flags: append([]string{
-		"--data=data", "--turn=off", "--auth-token-file=keys", "--auth-key-file=jwt-secret", "--record-min-free=0", "--record-ffmpeg=off",
-		"--webhook-url=" + receiverURL, "--webhook-secret-file=webhook-secret", "--dial-allow=" + remoteAddress,
-		"--rtmp=off", // rooms would have an RTMP URL only if port 1935 is free
-	}, flags...)})
+	g.node = gatewaytest.StartBinary(g.t, gatewaytest.BinaryOptions{Command: []string{g.program}, Dir: g.dir, Flags: slices.Concat(nodeFlags, flags)})
 }
 
 // call sends a request that must succeed. URLs in the response are rewritten to publicURL.
@@ -187,8 +190,10 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	g.kill()
 
 	g.writeStore()
+	g.writeEncoderDVR()
 
 	g.start(sealing)
+	g.addVersion5("changes-in-snapshot")
 	g.addVersion4("dvr-in-snapshot")
 	g.addRoom("in-snapshot")
 	g.addTables("tables-in-snapshot")
@@ -207,6 +212,7 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	must(g.t, g.node.Stop())
 
 	g.start(sealing)
+	g.addVersion5("changes-in-log")
 	g.addVersion4("dvr-in-log")
 	g.addRoom("in-log")
 	g.addTables("tables-in-log")
@@ -220,6 +226,7 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	interrupted = g.record("interrupted")
 	g.backup()
 	g.kill()
+	g.writeArchive()
 	return finished, interrupted, composed
 }
 

@@ -1,4 +1,4 @@
-//go:build linux && pin
+//go:build e2e && linux && pin
 
 package compat
 

@@ -56,13 +56,13 @@ export interface PlayerOptions {
   fit?: boolean;
   /** With false, the player starts paused. */
   autoplay?: boolean;
-  /** Starts in the room's stored past. A string is in RFC 3339. */
+  /** Starts in the room's DVR video. A string is in RFC 3339. */
   from?: Date | string;
   /** With `from`, pauses there. A seek outside that clip, or goLive, removes the limit. */
   to?: Date | string;
 }
 
-/** An unbroken stretch of a room's stored past. */
+/** A continuous range of a room's DVR video. */
 export interface Span {
   readonly from: Date;
   /** The node's time while the span is growing. */
@@ -130,11 +130,11 @@ export class Player extends Emitter<PlayerEvents> {
   readonly displayDelayMs: number | null;
   readonly info: StreamInfo;
   readonly layers: readonly Layer[];
-  /** The past that the viewer may watch, oldest first. Empty unless the room has `dvr`, with a publication, and in the mode "webrtc". */
+  /** The DVR video that the viewer may watch, oldest first. Empty unless the room has `dvr`, with a publication, and in the mode "webrtc". */
   readonly spans: readonly Span[];
   /** The time of the picture; at live, the node's time. */
   readonly position: Date;
-  /** Whether it plays the past. */
+  /** Whether it plays DVR video. */
   readonly behind: boolean;
   /** Whether captions are shown. They need HLS, at its delay: with a publication or the mode "webrtc", setting it throws a TypeError. */
   captions: boolean;
@@ -146,7 +146,7 @@ export class Player extends Emitter<PlayerEvents> {
   pause(): void;
   /** Moves to a time, or to the next span; a time near the present leads to live. Throws a RangeError while `spans` is empty. */
   seek(date: Date | string): void;
-  /** Leaves the past, and plays the live stream. */
+  /** Leaves the DVR video, and plays the live stream. */
   goLive(): void;
   /** Resolves to the URL of an MP4 file. It may hold the viewer's key, so do not share it. */
   clipURL(from: Date | string, to: Date | string): Promise<string>;
@@ -240,6 +240,8 @@ export interface PublisherOptions {
   /** Also sends smaller sizes of video that is at least 640 pixels wide. */
   simulcast?: boolean;
   stereo?: boolean;
+  /** Turns the pixels of a turned phone instead of sending their rotation, so that HLS, clips and destinations are upright. */
+  upright?: boolean;
 }
 
 export type PublisherState = 'connecting' | 'live' | 'reconnecting' | 'failed' | 'closed';
