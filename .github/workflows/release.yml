@@ -22,6 +22,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
+      - run: make vulnerabilities
       - run: make dist VERSION="${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@v4
         with:
