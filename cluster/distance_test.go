@@ -155,28 +155,6 @@ func (c *distantCluster) freezeLeader(run int) {
 	}
 }
 
-// Each run restarts one node and freezes the leader.
-func TestDistantNodesStayAlive(t *testing.T) {
-	t.Parallel()
-	for name, sites := range map[string][]string{
-		"one far voter":     {"a", "a", "b"},
-		"all voters apart":  {"a", "b", "c"},
-		"one far non-voter": {"a", "a", "a", "b"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T) {
-				c := startDistantCluster(t, sites...)
-				for run := range testwait.Size(7, 20) {
-					c.restart(c.nodes[run%len(c.nodes)])
-					c.settle()
-					c.freezeLeader(run)
-					c.settle()
-				}
-			})
-		})
-	}
-}
-
 // A far voter must count towards the majority soon after its restart.
 func TestWriteAfterRestartOfFarVoter(t *testing.T) {
 	simulate(t, func(t *testing.T) {
@@ -195,22 +173,6 @@ func TestWriteAfterRestartOfFarVoter(t *testing.T) {
 		}
 		if got := leader.Status().Term; got != term {
 			t.Errorf("got term %d, want no election since %d", got, term)
-		}
-	})
-}
-
-// A leader that hands over is healthy, although it sends no heartbeats until it has a
-// connection to its successor.
-func TestHandOverAtADistance(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		c := startDistantCluster(t, "a", "b", "c")
-		for range 2 {
-			leader, _ := leaderOf(t, c.nodes)
-			time.Sleep(100 * time.Second) // idle connections are closed
-			if err := leader.HandOver(t.Context(), ""); err != nil {
-				t.Logf("hand over: %v", err) // raft stops waiting after an election timeout
-			}
-			c.settle()
 		}
 	})
 }

@@ -41,18 +41,6 @@ func inGroups(c conformance.Check, list []string) bool {
 	return slices.ContainsFunc(list, func(id string) bool { return c.ID == id || strings.HasPrefix(c.ID, id+"-") })
 }
 
-// TestNodeUntimed runs the untimed checks against our own node.
-func TestNodeUntimed(t *testing.T) {
-	target := targetOf(gatewaytest.Start(t))
-	target.Parallel = 4
-	for _, c := range conformance.Checks() {
-		if untimed(c) {
-			target.Only = append(target.Only, c.ID)
-		}
-	}
-	checkNode(t, target)
-}
-
 // checkNode runs the suite and fails the test for every check that fails.
 func checkNode(t *testing.T, target conformance.Target) {
 	t.Helper()

@@ -1,4 +1,4 @@
-//go:build long && bench
+//go:build e2e && long && bench
 
 package conformance_test
 

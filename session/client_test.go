@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/stun/v4"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -109,7 +110,7 @@ func TestClientUsesLinkedICEServers(t *testing.T) {
 
 // A client that gathers after the answer uses the answer's ICE servers immediately.
 func TestClientGathersAfterTheAnswer(t *testing.T) {
-	t.Parallel() // closing takes eight seconds after an unanswered TURN request
+	t.Parallel()
 	for _, tt := range []struct {
 		name    string
 		trickle bool
@@ -136,8 +137,19 @@ func TestClientGathersAfterTheAnswer(t *testing.T) {
 			if err := server.SetReadDeadline(time.Now().Add(testwait.HangGuard)); err != nil {
 				t.Fatal(err)
 			}
-			if _, _, err := server.ReadFrom(make([]byte, 1500)); err != nil {
-				t.Errorf("the server in the Link header got no request: %v", err)
+			datagram := make([]byte, 1500)
+			n, client, err := server.ReadFrom(datagram)
+			if err != nil {
+				t.Fatalf("the server in the Link header got no request: %v", err)
+			}
+			// Without a response, closing would wait eight seconds for the client's retransmissions.
+			request := &stun.Message{Raw: datagram[:n]}
+			if err := request.Decode(); err != nil {
+				t.Fatal(err)
+			}
+			refusal := stun.MustBuild(request, stun.NewType(request.Type.Method, stun.ClassErrorResponse), stun.CodeBadRequest)
+			if _, err := server.WriteTo(refusal.Raw, client); err != nil {
+				t.Error(err)
 			}
 		})
 	}

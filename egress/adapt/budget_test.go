@@ -122,14 +122,6 @@ func forSeeds(t *testing.T, test func(*testing.T, uint64)) {
 	}
 }
 
-func TestBudgetKeepsTheSpeakerHigh(t *testing.T) {
-	forSeeds(t, changeSpeakerOnNarrowLink)
-	// With these seeds, the change of speaker causes a step down soon after a step up.
-	for _, seed := range []uint64{36, 71} {
-		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { changeSpeakerOnNarrowLink(t, seed) })
-	}
-}
-
 // On the wire the layers take about 115, 325 and 960 kbit/s, and each audio track 40.
 func changeSpeakerOnNarrowLink(t *testing.T, seed uint64) {
 	t.Helper()

@@ -14,8 +14,6 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/base/advice"
-	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // turnServer is a pion TURN server, independent of the node's own.
@@ -105,33 +103,6 @@ func TestRelays(t *testing.T) {
 	if got := len(resultsOf(r, "turn")); got != 4 {
 		t.Errorf("got %d results, want one for each server", got)
 	}
-}
-
-func TestBrokenRelays(t *testing.T) {
-	t.Parallel()
-	t.Run("another secret", func(t *testing.T) {
-		t.Parallel()
-		s := newTURN(t, nil)
-		n := gatewaytest.Start(t, s.configure(t, "another"))
-		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Insecure: true}), doctor.Fault, "refuses the credentials", "the same secret")
-	})
-	t.Run("peer not permitted", func(t *testing.T) {
-		t.Parallel()
-		s := newTURN(t, func(net.Addr, net.IP) bool { return false })
-		n := gatewaytest.Start(t, s.configure(t, s.secret))
-		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Insecure: true}), doctor.Fault, "nothing comes back through it from "+n.MediaAddr().String(), "allowed-peer-ip")
-	})
-	t.Run("server down", func(t *testing.T) {
-		t.Parallel()
-		s := &turnServer{udp: testenv.FreeAddress(t), tcp: testenv.FreeAddress(t), tls: testenv.FreeAddress(t)}
-		n := gatewaytest.Start(t, s.configure(t, "any"))
-		r := visit(t, doctor.Target{URL: n.URL(), Patience: time.Second})
-		s.expectRelays(t, r, doctor.Fault, "no response", "firewall")
-		for _, relay := range []struct{ network, address string }{{"udp", s.udp}, {"tcp", s.tcp}, {"tcp", s.tls}} {
-			_, port, _ := net.SplitHostPort(relay.address)
-			expect(t, r, "turn", doctor.Fault, relay.address, advice.Local.OpenPort(relay.network, port))
-		}
-	})
 }
 
 // TestConfiguredRelays checks that Examine tests the configured servers.

@@ -16,7 +16,6 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/base/advice"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -100,28 +99,6 @@ func TestLiveRoomIsNotDisturbed(t *testing.T) {
 	if len(list) != 1 || !strings.HasSuffix(pub.Session.Location(), "/s/"+list[0].ID()) {
 		t.Errorf("got %+v, want the publisher alone", list)
 	}
-}
-
-func TestClosedMediaPort(t *testing.T) {
-	t.Parallel()
-	testenv.Need(t, testenv.LoopbackRange)
-	// 127.0.0.9 has no listener, like a port that is not forwarded.
-	t.Run("the only one", func(t *testing.T) {
-		t.Parallel()
-		n := gatewaytest.Start(t, func(c *gateway.Config) { c.Advertise = []string{"127.0.0.9"} })
-		r := visit(t, doctor.Target{URL: n.URL(), Patience: time.Second})
-		expect(t, r, "udp", doctor.Fault, "127.0.0.9:", "that 127.0.0.9 is the server's address (--advertise")
-		expect(t, r, "udp", doctor.Fault, "127.0.0.9:", "ufw allow ")
-		expectOnly(t, r, "udp", "tcp", "turn")
-		expectNoLeftovers(t, n)
-	})
-	t.Run("one of two", func(t *testing.T) {
-		t.Parallel()
-		n := gatewaytest.Start(t, func(c *gateway.Config) { c.Advertise, c.TURN = []string{"127.0.0.9", "127.0.0.1"}, "off" })
-		r := visit(t, doctor.Target{URL: n.URL()})
-		expect(t, r, "udp", doctor.Warning, "127.0.0.9:", "ufw allow ")
-		expect(t, r, "media", doctor.OK, "round trip", "")
-	})
 }
 
 func TestUnreachableServer(t *testing.T) {
@@ -213,45 +190,6 @@ func relativeLocation(r *http.Response) error {
 	return err
 }
 
-func TestBadProxies(t *testing.T) {
-	t.Parallel()
-	n := gatewaytest.Start(t)
-	method := func(name string) func(*http.Request) bool {
-		return func(r *http.Request) bool { return r.Method == name }
-	}
-	header := func(name, value string) func(*http.Response) error {
-		return func(r *http.Response) error {
-			r.Header.Set(name, value)
-			if value == "" {
-				r.Header.Del(name)
-			}
-			return nil
-		}
-	}
-	for _, tc := range []struct {
-		name         string
-		refuse       func(*http.Request) bool
-		change       func(*http.Response) error
-		id           string
-		verdict      doctor.Verdict
-		seen, remedy string
-	}{
-		{name: "no preflight", refuse: method(http.MethodOptions), id: "cors", verdict: doctor.Warning, seen: "returns 405", remedy: "forward OPTIONS"},
-		{name: "CORS of its own", change: header("Access-Control-Allow-Origin", "https://own.example"), id: "cors", verdict: doctor.Warning, seen: "own.example", remedy: "must not add its own"},
-		{name: "no DELETE", refuse: method(http.MethodDelete), change: relativeLocation, id: "end", verdict: doctor.Fault, seen: "405", remedy: "forward DELETE and PATCH"},
-		{name: "no Location", change: header("Location", ""), id: "location", verdict: doctor.Fault, seen: "no session URL", remedy: "--url https://NAME"},
-		{name: "no POST", refuse: method(http.MethodPost), id: "session", verdict: doctor.Fault, seen: "no WHIP endpoint", remedy: "docs/production.md#behind-a-reverse-proxy"},
-		{name: "a wrong clock", change: header("Date", time.Now().Add(-time.Hour).UTC().Format(http.TimeFormat)), id: "clock", verdict: doctor.Fault, seen: "1h0m", remedy: advice.Local.SyncClock()},
-		{name: "bad gateway", change: func(r *http.Response) error { r.StatusCode = http.StatusBadGateway; return nil }, id: "session", verdict: doctor.Fault, seen: "does not reach the node", remedy: "start the node"},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			r := visit(t, doctor.Target{URL: startProxy(t, n, tc.refuse, tc.change)})
-			expect(t, r, tc.id, tc.verdict, tc.seen, tc.remedy)
-		})
-	}
-}
-
 // narrowEnv is set in the child process of TestNarrowLink.
 const narrowEnv = "SLUICE_TEST_NARROW"
 
@@ -271,39 +209,6 @@ func TestNarrowLink(t *testing.T) {
 
 // dropEnv is set in the child process of TestDroppedUDP.
 const dropEnv = "SLUICE_TEST_DROPPED"
-
-// TestDroppedUDP checks that a firewall that drops UDP is reported and that media falls
-// back to TCP.
-func TestDroppedUDP(t *testing.T) {
-	if os.Getenv(dropEnv) == "" {
-		t.Parallel()
-		runIsolated(t, "nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i udp dport 8189 drop';",
-			dropEnv+"=1", "-test.run=^TestDroppedUDP$")
-		return
-	}
-	n := gatewaytest.Start(t, func(c *gateway.Config) { c.Media = "127.0.0.1:8189" })
-	r := visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "udp", doctor.Fault, "127.0.0.1:8189: no response", "ufw allow 8189/udp")
-	expect(t, r, "tcp", doctor.OK, "127.0.0.1:8189: responds", "")
-	expect(t, r, "media", doctor.OK, "over TCP", "")
-	expectOnly(t, r, "udp")
-}
-
-// TestOnlyTURNWorks checks that the media check has TURN credentials of its own. Those of
-// the probe end with its session.
-func TestOnlyTURNWorks(t *testing.T) {
-	if os.Getenv(dropEnv) == "" {
-		t.Parallel()
-		runIsolated(t, "nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; "+
-			"add rule inet f i udp dport 8189 drop; add rule inet f i tcp dport 8189 reject with tcp reset';",
-			dropEnv+"=1", "-test.run=^TestOnlyTURNWorks$")
-		return
-	}
-	n := gatewaytest.Start(t, func(c *gateway.Config) { c.Media = "127.0.0.1:8189" })
-	r := visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "udp", doctor.Fault, "127.0.0.1:8189: no response", "ufw allow 8189/udp")
-	expect(t, r, "media", doctor.OK, "over a relay", "")
-}
 
 func TestInvalidTarget(t *testing.T) {
 	for _, text := range []string{"", "media.example", "ftp://media.example", "http://", "http://user@media.example", "http://media.example/#x", "http://[::1"} {

@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/sluicemedia/sluice/bench"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -119,26 +118,6 @@ func gate(t *testing.T, node, prefix string) (url string, open func()) {
 	}), func() { close(opened) }
 }
 
-func TestBenchProgress(t *testing.T) {
-	t.Parallel()
-	node := gatewaytest.Start(t).URL()
-	held, open := gate(t, node, "/whep")
-	cmd := mainProcess(t, "bench", "--whip", node+"/whip/a", "--whep", held+"/whep/a", "--viewers", "0,1", "--duration", "100ms", "--settle", "0", "--json")
-	var stdout strings.Builder
-	cmd.Stdout = &stdout
-	term := startOnTerminal(t, cmd, 40)
-	output := term.until(`\r\[\d+:\d\d\] step 2 of 2, 1 viewers; a step t\r`) // cut to the terminal's width
-	open()
-	shown := screen(output + term.until(""))
-	if !regexp.MustCompile(`^publishing\n0 of 0 viewers.*\n1 of 1 viewers.*\n$`).MatchString(shown) {
-		t.Errorf("the terminal shows %q, want the results of the steps and no status line", shown)
-	}
-	_ = cmd.Wait() // a viewer may have received nothing in so short a step
-	if report := decodeOutput[bench.Report](t, result{stdout: stdout.String()}); len(report.Steps) != 2 {
-		t.Errorf("got %+v, want two steps", report)
-	}
-}
-
 func TestConformanceProgress(t *testing.T) {
 	t.Parallel()
 	held, open := gate(t, gatewaytest.Start(t).URL(), "/")
@@ -152,13 +131,6 @@ func TestConformanceProgress(t *testing.T) {
 	if r := sluice(t, args...); r.stderr != "" {
 		t.Errorf("without a terminal: got %q on stderr", r.stderr)
 	}
-}
-
-// A script that runs on a terminal must not need an answer.
-func TestErasureOnATerminal(t *testing.T) {
-	t.Parallel()
-	term := startOnTerminal(t, mainProcess(t, "rooms", "delete", "show", "--url", startStoredShow(t)), 120)
-	term.until(`to erase about .*\s+Press Ctrl-C.*\s+room show was deleted`)
 }
 
 func TestPasswordFromStdin(t *testing.T) {

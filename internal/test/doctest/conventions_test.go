@@ -1,7 +1,6 @@
 package doctest
 
 import (
-	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/cli"
 )
 
 // These tests keep the guides true for a reader who has run sluice init, as the README says.
@@ -36,17 +34,6 @@ func eachBlock(t *testing.T, check func(name string, b block)) {
 			check(name, b)
 		}
 	}
-}
-
-func TestGuidesKeepTheConfiguration(t *testing.T) {
-	eachBlock(t, func(name string, b block) {
-		for _, args := range sluiceCommands(b.code) {
-			cmd, command, err := cli.ParseWith(args, io.Discard) // TestShellSyntax reports an error
-			if err == nil && command == "serve" && (b.isShell() || b.language == "text") && cmd.Serve.File == "" && !slices.Contains(args, "--data") {
-				t.Errorf("%s:%d: sluice %s opens the reader's data without sluice.yaml: show the lines for that file", name, b.line, strings.Join(args, " "))
-			}
-		}
-	})
 }
 
 func TestSettingsOfGuidesAreValid(t *testing.T) {

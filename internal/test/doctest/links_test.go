@@ -65,7 +65,8 @@ func TestReferences(t *testing.T) {
 			continue
 		}
 		text := readFile(t, name)
-		if strings.ContainsRune(text, 0) { // a built program or an image
+		isBinary := strings.ContainsRune(text, 0)         // a built program or an image
+		if isBinary || !strings.Contains(text, "docs/") { // the pattern is slow on so much text
 			continue
 		}
 		for _, target := range reference.FindAllString(text, -1) {

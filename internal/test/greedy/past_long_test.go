@@ -1,4 +1,4 @@
-//go:build linux && !race && long
+//go:build e2e && linux && !race && long
 
 package greedy_test
 

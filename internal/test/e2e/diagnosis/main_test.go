@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package diagnosis_test tests that each fault gets its cause, and a healthy session none.
 package diagnosis_test
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package access_test tests tokens, grants, invites, revocations and waiting rooms.
 package access_test
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package api_test
 
 import (
@@ -33,7 +35,7 @@ func TestAPIReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/reference/api.md is out of date: run go test ./internal/test/integration/api -run APIReference -update")
+		t.Error("docs/reference/api.md is out of date: run go test -tags=e2e ./internal/test/integration/api -run APIReference -update")
 	}
 	for _, word := range []string{"### POST /v1/rooms", "#### Fields of room", "| `name` |"} {
 		if !strings.Contains(want, word) {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package api_test tests the HTTP API against openapi.yaml, who may call each route, and its
 // lists. They are long tables of requests, so make test runs it without the race detector.
 package api_test

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package broadcast_test tests HLS, transcoding and mixes.
 package broadcast_test
 

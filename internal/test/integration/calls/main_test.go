@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package calls_test tests ringing, participants and data channels.
 package calls_test
 

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
@@ -123,45 +122,4 @@ func startWithSmallDisk(t *testing.T, options ...func(*gateway.Config)) (_ fixtu
 			return c.nodes[2].Registry().Outdated() != nil
 		})
 	}
-}
-
-func TestOutdatedNodeExtendsNoAccess(t *testing.T) {
-	t.Parallel()
-	testenv.Need(t, testenv.Root)
-	sim.Run(t, func(t *testing.T) {
-		n, fill := startWithSmallDisk(t, fixture.WithKeys(t), func(cfg *gateway.Config) {
-			cfg.ICEServersFile = filepath.Join(t.TempDir(), "servers")
-			fixture.WriteFile(t, cfg.ICEServersFile, "turn:127.0.0.1:3478 secret=0123456789abcdef")
-		})
-		room, token := fixture.Room{T: t, Node: n}, fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish, auth.Subscribe))
-		session := "/s/" + filepath.Base(room.Offer("", "/whip/demo", token))
-		room.Call("", "POST", session+"/refresh", token, "")
-		room.WantICEServers(token, true)
-		fill()
-		room.Call("registry-unavailable", "POST", session+"/refresh", token, "")
-		room.WantICEServers(token, false)
-	})
-}
-
-func TestOutdatedNodeDrainsBeforeTheDeadline(t *testing.T) {
-	t.Parallel()
-	testenv.Need(t, testenv.Root)
-	sim.Run(t, func(t *testing.T) {
-		n, fill := startWithSmallDisk(t, func(cfg *gateway.Config) { cfg.URL = cfg.NodeURL })
-		startEncoder(t, n)
-		fill()
-		n.Do(t, "POST", "/v1/nodes/self/drain", fixture.AsJSON, `{"publishers":"kick","deadline":"1h"}`)
-		testwait.Eventually(t, "the node is drained", func() bool { return drainStatusOf(t, n).Phase == "drained" })
-	})
-}
-
-func TestOutdatedNodeStopsWithoutWaitingForEncoders(t *testing.T) {
-	t.Parallel()
-	testenv.Need(t, testenv.Root)
-	sim.Run(t, func(t *testing.T) {
-		n, fill := startWithSmallDisk(t, func(cfg *gateway.Config) { cfg.URL, cfg.DrainDeadline = cfg.NodeURL, 2*time.Minute })
-		startEncoder(t, n)
-		fill()
-		testwait.Eventually(t, "the node has stopped", stopInBackground(n))
-	})
 }

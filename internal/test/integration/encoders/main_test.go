@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package encoders_test tests publishing by other protocols than WHIP.
 package encoders_test
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package events_test tests event streams, webhooks and analytics exports.
 package events_test
 

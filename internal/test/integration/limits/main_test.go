@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package limits_test tests that no caller can use up what all rooms share.
 package limits_test
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package recording_test tests the recording API, also across nodes.
 package recording_test
 

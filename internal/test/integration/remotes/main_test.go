@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package remotes_test tests sources and destinations.
 package remotes_test
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package rewind_test tests the stored past of rooms: rewinding, replay and clips.
 package rewind_test
 

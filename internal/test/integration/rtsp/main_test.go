@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package rtsp_test tests viewers that play by RTSP.
 package rtsp_test
 
