@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The tools of make chart: Helm and a Kubernetes control plane from conda-forge (700 MB). Sourced by scripts/deps.
+# The tools of the chart's tests: Helm and a Kubernetes control plane from conda-forge (700 MB). Sourced by scripts/deps.
 
 chart_packages=(kubernetes-helm=4.2.0 kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16)
 

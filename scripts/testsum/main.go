@@ -2,12 +2,15 @@
 //
 //	testsum [-fuzz 3s [-fuzz-for regexp=10m]...] [-figures regexp] [-skipped file] [-record file] [-allow-empty] -- 'name: command'...
 //
-// Stages run in order, also after a failure. A command is split at spaces. If it
-// is go test, its tests are counted and it takes two more options: -only-tag=TAG
-// runs only the tests whose files need that build tag, or all tags of a list, and
-// -only-prefix=TEXT narrows those by their names (write all flags as -name=value). If no
-// test is left, the stage fails, except with -allow-empty. Any other command counts as one
-// failure if it fails.
+// Stages run in order, also after a failure. A command is split at spaces, and may follow
+// variables such as A=1. If it is go test, its tests are counted and it takes two more options
+// (write all flags as -name=value):
+//
+//	-only-tag=TAG       runs only the tests whose files need that build tag, or all tags of a list
+//	-only-prefix=TEXT   narrows those to the names that begin with TEXT
+//
+// Any other command counts as one failure if it fails. So does a stage that has no command or no
+// test, except with -allow-empty.
 //
 // With -fuzz, every fuzz target of the module then runs for that long, or for the
 // time of the first -fuzz-for that matches its name.
@@ -51,7 +54,7 @@ func main() {
 	figures := flag.String("figures", "^$", "show the log of passing tests whose names match this `regexp`")
 	skipped := flag.String("skipped", "", "write the arguments of go test that select the skipped tests to this `file`")
 	record := flag.String("record", "", "write the result, wall time and CPU time of each test to this `file`")
-	allowEmpty := flag.Bool("allow-empty", false, "skip a stage whose -only-tag leaves no test")
+	allowEmpty := flag.Bool("allow-empty", false, "skip a stage that has no command or no test")
 	flag.Parse()
 	show, err := regexp.Compile(*figures)
 	if err != nil {

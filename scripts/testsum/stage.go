@@ -6,29 +6,41 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 )
 
-// stage is one operand: a name and a command.
+// stage is one operand: a name and a command, which may be empty.
 type stage struct {
 	name    string
+	env     []string // NAME=value, from before the command
 	command []string
 }
 
 func parseStage(operand string) (stage, error) {
-	name, command, _ := strings.Cut(operand, ":")
-	s := stage{name, strings.Fields(command)}
-	if len(s.command) == 0 {
+	name, command, ok := strings.Cut(operand, ":")
+	s := stage{name: name, command: strings.Fields(command)}
+	if !ok {
 		return s, fmt.Errorf("stage %q: want 'name: command'", operand)
+	}
+	for len(s.command) > 0 && strings.Contains(s.command[0], "=") {
+		s.env, s.command = append(s.env, s.command[0]), s.command[1:]
 	}
 	return s, nil
 }
 
 // runStage runs a stage. A failing command or test is counted, not returned.
 func (s *totals) runStage(ctx context.Context, st stage) error {
-	fmt.Fprintf(s.w, "== %s: %s\n", st.name, strings.Join(st.command, " "))
-	s.stage = st.name
+	if len(st.command) == 0 {
+		if !s.allowEmpty {
+			s.countFailure(st.name, errNoTests)
+		}
+		return nil
+	}
+	fmt.Fprintf(s.w, "== %s: %s\n", st.name, abbreviate(st.command))
+	s.stage, s.env = st.name, st.env
+	defer func() { s.env = nil }()
 	defer s.endStage(st.name, time.Now(), s.failed)
 	if len(st.command) >= 2 && st.command[0] == "go" && st.command[1] == "test" {
 		args, err := expandOnlyTag(ctx, st.command[2:])
@@ -49,6 +61,16 @@ func (s *totals) runStage(ctx context.Context, st stage) error {
 	return context.Cause(ctx)
 }
 
+// abbreviate returns a command with the number of its packages in place of a long list.
+func abbreviate(command []string) string {
+	const maxShown = 5
+	rest := slices.DeleteFunc(slices.Clone(command), func(word string) bool { return strings.HasPrefix(word, ".") })
+	if packages := len(command) - len(rest); packages > maxShown {
+		return fmt.Sprintf("%s (%d packages)", strings.Join(rest, " "), packages)
+	}
+	return strings.Join(command, " ")
+}
+
 // endStage records the summary line of a stage.
 func (s *totals) endStage(name string, start time.Time, failedBefore int) {
 	if n := s.failed - failedBefore; n > 0 {
@@ -63,6 +85,6 @@ func (s *totals) command(ctx context.Context, name string, args ...string) *exec
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second
-	cmd.Stderr = s.w
+	cmd.Env, cmd.Stderr = append(os.Environ(), s.env...), s.w
 	return cmd
 }

@@ -28,6 +28,7 @@ type totals struct {
 	w          io.Writer
 	figures    *regexp.Regexp // names of tests whose log is shown; nil: none
 	stage      string         // the name of the running one
+	env        []string       // its variables
 	allowEmpty bool           // a stage whose filter matches no test does not fail
 
 	mu                      sync.Mutex // guards the fields below, as fuzz targets run concurrently
