@@ -155,53 +155,55 @@ func newAuthService(t *testing.T) *authService {
 // node runs.
 func TestAuthWebhook(t *testing.T) {
 	t.Parallel()
-	service := newAuthService(t)
-	file := filepath.Join(t.TempDir(), "secrets")
-	write := func(text string) {
-		t.Helper()
-		if err := os.WriteFile(file, []byte(text+"\n"), 0o600); err != nil {
-			t.Fatal(err)
+	sim.Run(t, func(t *testing.T) {
+		service := newAuthService(t)
+		file := filepath.Join(t.TempDir(), "secrets")
+		write := func(text string) {
+			t.Helper()
+			if err := os.WriteFile(file, []byte(text+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	write(fixture.HookSecret)
-	cfg := fixture.LoopbackConfig(t)
-	cfg.AuthWebhook, cfg.AuthWebhookSecretFile = service.URL, file
-	running, log, hangup, _ := fixture.StartReloadable(t, cfg)
-	n := fixture.AsNode(running)
-	want := func(name, token string, status int) {
-		t.Helper()
-		if resp := n.Do(t, "GET", "/v1/rooms", fixture.BearerOf(token), ""); resp.StatusCode != status {
-			t.Errorf("%s: got %d %s, want %d", name, resp.StatusCode, resp.Body, status)
+		write(fixture.HookSecret)
+		cfg := fixture.LoopbackConfig(t)
+		cfg.AuthWebhook, cfg.AuthWebhookSecretFile = service.URL, file
+		running, log, hangup, _ := fixture.StartReloadable(t, cfg)
+		n := fixture.AsNode(running)
+		want := func(name, token string, status int) {
+			t.Helper()
+			if resp := n.Do(t, "GET", "/v1/rooms", fixture.BearerOf(token), ""); resp.StatusCode != status {
+				t.Errorf("%s: got %d %s, want %d", name, resp.StatusCode, resp.Body, status)
+			}
 		}
-	}
-	for range 5 {
-		want("a known token", "known-1", http.StatusOK)
-	}
-	want("an unknown one", "unknown-1", http.StatusUnauthorized)
-	want("none", "", http.StatusUnauthorized)
-	service.mu.Lock()
-	requests := service.requests
-	service.mu.Unlock()
-	if requests != 2 {
-		t.Errorf("got %d webhook requests for two tokens, want 2", requests)
-	}
-	write("too short")
-	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the invalid file is refused", func() bool { return log.Count("configuration not reloaded") == 1 })
-	want("with the old secret", "known-2", http.StatusOK)
-	write(fixture.OtherSecret + "\n" + fixture.HookSecret)
-	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the secrets are reloaded", func() bool { return log.Count("configuration reloaded") >= 1 })
-	service.mu.Lock()
-	service.secret = fixture.OtherSecret
-	service.mu.Unlock()
-	want("with the new secret", "known-3", http.StatusOK)
-	service.Close()
-	resp := n.Do(t, "GET", "/v1/rooms", fixture.BearerOf("known-4"), "")
-	if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") == "" || !strings.Contains(resp.Body, "/problems/auth-unavailable") {
-		t.Errorf("webhook down: got %d %s, want 503", resp.StatusCode, resp.Body)
-	}
-	want("a cached token", "known-1", http.StatusOK)
-	n.WantMetrics(t, "sluice_auth_webhook_questions_total 5", "sluice_auth_webhook_failures_total 1", "sluice_auth_webhook_out 0")
-	n.WantNoMetric(t, "sluice_auth_jwks_")
+		for range 5 {
+			want("a known token", "known-1", http.StatusOK)
+		}
+		want("an unknown one", "unknown-1", http.StatusUnauthorized)
+		want("none", "", http.StatusUnauthorized)
+		service.mu.Lock()
+		requests := service.requests
+		service.mu.Unlock()
+		if requests != 2 {
+			t.Errorf("got %d webhook requests for two tokens, want 2", requests)
+		}
+		write("too short")
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, "the invalid file is refused", func() bool { return log.Count("configuration not reloaded") == 1 })
+		want("with the old secret", "known-2", http.StatusOK)
+		write(fixture.OtherSecret + "\n" + fixture.HookSecret)
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, "the secrets are reloaded", func() bool { return log.Count("configuration reloaded") >= 1 })
+		service.mu.Lock()
+		service.secret = fixture.OtherSecret
+		service.mu.Unlock()
+		want("with the new secret", "known-3", http.StatusOK)
+		service.Close()
+		resp := n.Do(t, "GET", "/v1/rooms", fixture.BearerOf("known-4"), "")
+		if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") == "" || !strings.Contains(resp.Body, "/problems/auth-unavailable") {
+			t.Errorf("webhook down: got %d %s, want 503", resp.StatusCode, resp.Body)
+		}
+		want("a cached token", "known-1", http.StatusOK)
+		n.WantMetrics(t, "sluice_auth_webhook_questions_total 5", "sluice_auth_webhook_failures_total 1", "sluice_auth_webhook_out 0")
+		n.WantNoMetric(t, "sluice_auth_jwks_")
+	})
 }

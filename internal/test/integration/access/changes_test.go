@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -263,33 +264,35 @@ func TestRefreshPassesNoAccessOn(t *testing.T) {
 
 func TestTenantCannotShutOutTheOperator(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t, fixture.WithKeys(t))
-	b, tenant := fixture.Room{T: t, Node: n}, fixture.Mint(t, fixture.ClaimsWith("tenant", "acme-*", auth.Admin))
-	claims := fixture.ClaimsWith("ops", "*", auth.All)
-	claims.ID = "ops-1"
-	jwt := fixture.Mint(t, claims)
-	key := fixture.Decode[struct{ Identity string }](t, b.Call("", "GET", "/v1/me", "all-admin-key", "")).Identity
-	for _, shape := range []string{
-		`"expires":"2099-01-01T00:00:00Z"`, `"before":"2099-01-01T00:00:00Z"`, `"before":"0001-01-01T00:00:00Z"`, `"identity":"ops","before":"2099-01-01T00:00:00Z"`,
-		`"token_id":"ops-1"`, `"token_id":"ops-1","identity":"ops","expires":"9999-01-01T00:00:00Z"`,
-		fmt.Sprintf(`"identity":%q`, key), fmt.Sprintf(`"token_id":%q`, key),
-	} {
-		n.CreateRoom(t, jwt, `{"name":"acme-1"}`)
-		stream := fixture.OpenStream(t, fixture.HTTP1.Client(t), n.LocalURL()+"/v1/rooms/acme-1/events", fixture.BearerOf(jwt)...)
-		stream.RoomEvent(t, events.Snapshot)
-		revocation := n.Revoke(t, tenant, `{"room":"acme-1",`+shape+`}`)
-		for _, operator := range []string{jwt, "all-admin-key"} {
-			b.WantText(b.Call("", "GET", "/v1/revocations", operator, ""), "acme-1")
-			b.WantText(b.Call("", "GET", "/v1/rooms", operator, ""), "acme-1")
-			b.Call("", "PATCH", "/v1/rooms/acme-1", operator, `{"locked":true}`)
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.WithKeys(t))
+		b, tenant := fixture.Room{T: t, Node: n}, fixture.Mint(t, fixture.ClaimsWith("tenant", "acme-*", auth.Admin))
+		claims := fixture.ClaimsWith("ops", "*", auth.All)
+		claims.ID = "ops-1"
+		jwt := fixture.Mint(t, claims)
+		key := fixture.Decode[struct{ Identity string }](t, b.Call("", "GET", "/v1/me", "all-admin-key", "")).Identity
+		for _, shape := range []string{
+			`"expires":"2099-01-01T00:00:00Z"`, `"before":"2099-01-01T00:00:00Z"`, `"before":"0001-01-01T00:00:00Z"`, `"identity":"ops","before":"2099-01-01T00:00:00Z"`,
+			`"token_id":"ops-1"`, `"token_id":"ops-1","identity":"ops","expires":"9999-01-01T00:00:00Z"`,
+			fmt.Sprintf(`"identity":%q`, key), fmt.Sprintf(`"token_id":%q`, key),
+		} {
+			n.CreateRoom(t, jwt, `{"name":"acme-1"}`)
+			stream := fixture.OpenStream(t, fixture.HTTP1.Client(t), n.LocalURL()+"/v1/rooms/acme-1/events", fixture.BearerOf(jwt)...)
+			stream.RoomEvent(t, events.Snapshot)
+			revocation := n.Revoke(t, tenant, `{"room":"acme-1",`+shape+`}`)
+			for _, operator := range []string{jwt, "all-admin-key"} {
+				b.WantText(b.Call("", "GET", "/v1/revocations", operator, ""), "acme-1")
+				b.WantText(b.Call("", "GET", "/v1/rooms", operator, ""), "acme-1")
+				b.Call("", "PATCH", "/v1/rooms/acme-1", operator, `{"locked":true}`)
+			}
+			b.Call("", "GET", "/v1/rooms/acme-1/waiting", jwt, "")
+			b.Call("", "POST", "/v1/rooms/acme-1/messages", jwt, `{"text":"still here"}`)
+			stream.WaitContaining(t, string(events.MessageSent), "still here")
+			if !strings.Contains(shape, key) {
+				b.Offer("token-revoked", "/whip/acme-1", jwt)
+			}
+			b.Call("", "DELETE", "/v1/rooms/acme-1", jwt, "")
+			b.Call("", "DELETE", revocation, jwt, "")
 		}
-		b.Call("", "GET", "/v1/rooms/acme-1/waiting", jwt, "")
-		b.Call("", "POST", "/v1/rooms/acme-1/messages", jwt, `{"text":"still here"}`)
-		stream.WaitContaining(t, string(events.MessageSent), "still here")
-		if !strings.Contains(shape, key) {
-			b.Offer("token-revoked", "/whip/acme-1", jwt)
-		}
-		b.Call("", "DELETE", "/v1/rooms/acme-1", jwt, "")
-		b.Call("", "DELETE", revocation, jwt, "")
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/calls"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // TestClientJSONStaysReadable walks every JSON value that one client passes to others.
@@ -96,17 +97,19 @@ func TestNamesAreShownSafely(t *testing.T) {
 
 func TestClaimIsNotExceptedFromMuteAll(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	b.Publish("as-host", b.Guest("host"), "host")
-	b.Publish("as-speaker", b.Guest("speaker"), "speaker")
-	b.Publish("as-listener", b.Guest("listener"), "listener")
-	b.Publish("speaker", fixture.Mint(t, fixture.ClaimsWith("speaker", "demo", auth.Publish)), "speaker")
-	b.Publish("guest", b.Guest("guest"), "guest")
-	fixture.OpenRoomTab(t, b.Node, fixture.Mint(t, fixture.ClaimsWith("listener", "demo", auth.Subscribe)), fixture.TabQuery("listener"))
-	b.Call("", "POST", "/v1/rooms/demo/mute", fixture.Mint(t, fixture.ClaimsWith("host", "demo", auth.Moderate)), `{"video":true,"except":["host","speaker","listener","guest"]}`)
-	for name, want := range map[string]bool{"as-host": true, "as-speaker": true, "as-listener": true, "speaker": false, "guest": false} {
-		if got := fixture.Decode[fixture.LivePublication](t, b.Call("", "GET", "/v1/rooms/demo/publications/"+name, "all-admin-key", "")).Muted.Video; got != want {
-			t.Errorf("%s: got muted %t, want %t", name, got, want)
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		b.Publish("as-host", b.Guest("host"), "host")
+		b.Publish("as-speaker", b.Guest("speaker"), "speaker")
+		b.Publish("as-listener", b.Guest("listener"), "listener")
+		b.Publish("speaker", fixture.Mint(t, fixture.ClaimsWith("speaker", "demo", auth.Publish)), "speaker")
+		b.Publish("guest", b.Guest("guest"), "guest")
+		fixture.OpenRoomTab(t, b.Node, fixture.Mint(t, fixture.ClaimsWith("listener", "demo", auth.Subscribe)), fixture.TabQuery("listener"))
+		b.Call("", "POST", "/v1/rooms/demo/mute", fixture.Mint(t, fixture.ClaimsWith("host", "demo", auth.Moderate)), `{"video":true,"except":["host","speaker","listener","guest"]}`)
+		for name, want := range map[string]bool{"as-host": true, "as-speaker": true, "as-listener": true, "speaker": false, "guest": false} {
+			if got := fixture.Decode[fixture.LivePublication](t, b.Call("", "GET", "/v1/rooms/demo/publications/"+name, "all-admin-key", "")).Muted.Video; got != want {
+				t.Errorf("%s: got muted %t, want %t", name, got, want)
+			}
 		}
-	}
+	})
 }

@@ -45,19 +45,21 @@ func TestAccessPublicRoomWithoutAuthentication(t *testing.T) {
 
 func TestAccessViewOnlyGuests(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	earlier := b.Guest("ann")
-	b.Set(`{"guests":["subscribe"]}`)
-	b.WantText(b.Call("", "POST", "/v1/rooms/demo/join", earlier, `{}`), `"grants":["subscribe"]`)
-	for _, token := range []string{earlier, b.Guest("bob"), b.Join("", b.Invite(`{}`).As("cy"))} {
-		b.Offer("insufficient-scope", "/whip/demo", token)
-		b.Offer("", "/whep/demo", token)
-	}
-	b.Offer("", "/whip/demo", b.Join("", `{"identity":"chair"}`))
-	b.Call("field-invalid", "POST", "/v1/rooms/demo/invites", "admin-key-1", `{"grants":["publish"]}`)
-	for _, body := range []string{`{"guests":[]}`, `{"guests":["admin"]}`, `{"guests":["all"]}`, `{"member_proof":"word"}`} {
-		b.Call("field-invalid", "PATCH", "/v1/rooms/demo", "all-admin-key", body)
-	}
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		earlier := b.Guest("ann")
+		b.Set(`{"guests":["subscribe"]}`)
+		b.WantText(b.Call("", "POST", "/v1/rooms/demo/join", earlier, `{}`), `"grants":["subscribe"]`)
+		for _, token := range []string{earlier, b.Guest("bob"), b.Join("", b.Invite(`{}`).As("cy"))} {
+			b.Offer("insufficient-scope", "/whip/demo", token)
+			b.Offer("", "/whep/demo", token)
+		}
+		b.Offer("", "/whip/demo", b.Join("", `{"identity":"chair"}`))
+		b.Call("field-invalid", "POST", "/v1/rooms/demo/invites", "admin-key-1", `{"grants":["publish"]}`)
+		for _, body := range []string{`{"guests":[]}`, `{"guests":["admin"]}`, `{"guests":["all"]}`, `{"member_proof":"word"}`} {
+			b.Call("field-invalid", "PATCH", "/v1/rooms/demo", "all-admin-key", body)
+		}
+	})
 }
 
 func TestAccessInvites(t *testing.T) {

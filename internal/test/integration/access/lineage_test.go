@@ -10,23 +10,26 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestAccessMemberProofToken(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	byName, guest := b.Join("", `{"identity":"chair"}`), b.Guest("vice")
-	b.WantText(b.Set(`{}`), "Each member name is a password")
-	b.WantText(b.Set(`{"member_proof":"token","members":["chair","vice"]}`), `"warnings":[]`)
-	b.Offer("token-revoked", "/whep/demo", byName)
-	b.Offer("token-revoked", "/whep/demo", guest)
-	b.RefuseJoin("join-refused", "", `{"identity":"chair"}`)
-	b.RefuseJoin("join-refused", "", `{"identity":"chair","password":"wrong"}`)
-	b.RefuseJoin("identity-reserved", "", fixture.WithPassword("chair"))
-	b.RefuseJoin("identity-reserved", "watch-key-1", `{"identity":"chair"}`)
-	b.RefuseJoin("field-invalid", fixture.Mint(t, fixture.ClaimsWith("eve", "demo", auth.Subscribe)), `{"identity":"chair"}`)
-	b.Offer("", "/whip/demo/chair", b.Join(fixture.Mint(t, fixture.ClaimsWith("chair", "demo", auth.Publish)), `{}`))
-	b.Offer("", "/whip/demo/chair", b.Join(fixture.Mint(t, fixture.ClaimsWith("backend", "demo", auth.Publish, auth.Moderate)), `{"identity":"chair"}`))
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		byName, guest := b.Join("", `{"identity":"chair"}`), b.Guest("vice")
+		b.WantText(b.Set(`{}`), "Each member name is a password")
+		b.WantText(b.Set(`{"member_proof":"token","members":["chair","vice"]}`), `"warnings":[]`)
+		b.Offer("token-revoked", "/whep/demo", byName)
+		b.Offer("token-revoked", "/whep/demo", guest)
+		b.RefuseJoin("join-refused", "", `{"identity":"chair"}`)
+		b.RefuseJoin("join-refused", "", `{"identity":"chair","password":"wrong"}`)
+		b.RefuseJoin("identity-reserved", "", fixture.WithPassword("chair"))
+		b.RefuseJoin("identity-reserved", "watch-key-1", `{"identity":"chair"}`)
+		b.RefuseJoin("field-invalid", fixture.Mint(t, fixture.ClaimsWith("eve", "demo", auth.Subscribe)), `{"identity":"chair"}`)
+		b.Offer("", "/whip/demo/chair", b.Join(fixture.Mint(t, fixture.ClaimsWith("chair", "demo", auth.Publish)), `{}`))
+		b.Offer("", "/whip/demo/chair", b.Join(fixture.Mint(t, fixture.ClaimsWith("backend", "demo", auth.Publish, auth.Moderate)), `{"identity":"chair"}`))
+	})
 }
 
 func TestAccessMemberTokenLimitsRoomToken(t *testing.T) {
@@ -49,12 +52,14 @@ func TestAccessMemberTokenLimitsRoomToken(t *testing.T) {
 
 func TestAccessPasswordKeepsProvenIdentity(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	host := fixture.Mint(t, fixture.ClaimsWith("host", "demo", auth.Publish, auth.Subscribe))
-	b.Offer("", "/whip/demo", b.Join(host, fixture.WithPassword("host")))
-	b.Offer("publication-busy", "/whip/demo", b.Guest("host"))
-	b.Set(`{"guests":["subscribe"]}`)
-	b.Offer("", "/whip/demo", b.Join(host, fixture.WithPassword("host")))
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		host := fixture.Mint(t, fixture.ClaimsWith("host", "demo", auth.Publish, auth.Subscribe))
+		b.Offer("", "/whip/demo", b.Join(host, fixture.WithPassword("host")))
+		b.Offer("publication-busy", "/whip/demo", b.Guest("host"))
+		b.Set(`{"guests":["subscribe"]}`)
+		b.Offer("", "/whip/demo", b.Join(host, fixture.WithPassword("host")))
+	})
 }
 
 func TestAccessRevokedNameCannotJoin(t *testing.T) {
@@ -177,21 +182,23 @@ func TestAccessRevocationCannotLockOutAdministrators(t *testing.T) {
 
 func TestAccessSignedURLEndsWithItsToken(t *testing.T) {
 	t.Parallel()
-	b := fixture.Room{T: t, Node: fixture.Start(t, fixture.WithKeys(t), fixture.WithRecording)}
-	b.Publish("main", "publish-key", "key-")
-	a := fixture.RecordingClient{T: t, Node: b.Node, Token: fixture.Mint(t, fixture.ClaimsWith("rita", "demo", auth.Record))}
-	one := fixture.PathOf(t, a.Do(201, "POST", "/v1/rooms/demo/recordings", "").Header.Get("Location"))
-	a.Await("the recording has media", fixture.HasMedia)
-	a.Do(200, "POST", one+"/stop", "")
-	url := func(a fixture.RecordingClient) string {
-		return strings.TrimPrefix(a.Await("the recording is ready", fixture.AllEnded)[0].Parts[0].URL, b.Node.URL())
-	}
-	ownURL, otherURL := url(a), url(fixture.RecordingClient{T: t, Node: b.Node, Token: "record-key-1"})
-	for _, revocation := range []string{`{"identity":"rita"}`, `{"room":"demo"}`} {
-		b.Call("", "GET", ownURL, "", "")
-		undo := b.Node.Revoke(t, "all-admin-key", revocation)
-		b.Call("unauthorized", "GET", ownURL, "", "")
-		b.Call("", "GET", otherURL, "", "")
-		b.Call("", "DELETE", undo, "all-admin-key", "")
-	}
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.Room{T: t, Node: fixture.Start(t, fixture.WithKeys(t), fixture.WithRecording)}
+		b.Publish("main", "publish-key", "key-")
+		a := fixture.RecordingClient{T: t, Node: b.Node, Token: fixture.Mint(t, fixture.ClaimsWith("rita", "demo", auth.Record))}
+		one := fixture.PathOf(t, a.Do(201, "POST", "/v1/rooms/demo/recordings", "").Header.Get("Location"))
+		a.Await("the recording has media", fixture.HasMedia)
+		a.Do(200, "POST", one+"/stop", "")
+		url := func(a fixture.RecordingClient) string {
+			return strings.TrimPrefix(a.Await("the recording is ready", fixture.AllEnded)[0].Parts[0].URL, b.Node.URL())
+		}
+		ownURL, otherURL := url(a), url(fixture.RecordingClient{T: t, Node: b.Node, Token: "record-key-1"})
+		for _, revocation := range []string{`{"identity":"rita"}`, `{"room":"demo"}`} {
+			b.Call("", "GET", ownURL, "", "")
+			undo := b.Node.Revoke(t, "all-admin-key", revocation)
+			b.Call("unauthorized", "GET", ownURL, "", "")
+			b.Call("", "GET", otherURL, "", "")
+			b.Call("", "DELETE", undo, "all-admin-key", "")
+		}
+	})
 }

@@ -16,32 +16,34 @@ import (
 
 func TestAccessGuestCannotTakePublications(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	host, impostor, guest := fixture.Mint(t, fixture.ClaimsWith("host", "demo", auth.Publish)), b.Guest("host"), b.Guest("g")
-	b.Publish("main", host, "host")
-	b.Offer("publication-busy", "/whip/demo", impostor)
-	b.Offer("publication-reserved", "/whip/demo/chair", guest)
-	b.Offer("publication-reserved", "/whip/demo/chair-screen", guest)
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		host, impostor, guest := fixture.Mint(t, fixture.ClaimsWith("host", "demo", auth.Publish)), b.Guest("host"), b.Guest("g")
+		b.Publish("main", host, "host")
+		b.Offer("publication-busy", "/whip/demo", impostor)
+		b.Offer("publication-reserved", "/whip/demo/chair", guest)
+		b.Offer("publication-reserved", "/whip/demo/chair-screen", guest)
 
-	idle := b.Offer("", "/whip/demo/stage", host)
-	b.Offer("publication-busy", "/whip/demo/stage", guest)
-	b.Call("", "DELETE", idle, "", "")
-	b.Offer("publication-busy", "/whip/demo/stage", guest)
-	b.Offer("", "/whip/demo/stage", host)
+		idle := b.Offer("", "/whip/demo/stage", host)
+		b.Offer("publication-busy", "/whip/demo/stage", guest)
+		b.Call("", "DELETE", idle, "", "")
+		b.Offer("publication-busy", "/whip/demo/stage", guest)
+		b.Offer("", "/whip/demo/stage", host)
 
-	// An offer for a free name must not replace the host by connecting later.
-	early := b.Offer("", "/whip/demo/slides", impostor)
-	b.Offer("", "/whip/demo/slides", host)
-	b.WantCause(early, "publication-busy")
+		// An offer for a free name must not replace the host by connecting later.
+		early := b.Offer("", "/whip/demo/slides", impostor)
+		b.Offer("", "/whip/demo/slides", host)
+		b.WantCause(early, "publication-busy")
 
-	squatter := b.Offer("", "/whip/demo/g", impostor)
-	b.Offer("", "/whip/demo/g", guest)
-	b.WantCause(squatter, "publication-busy")
-	b.Offer("publication-busy", "/whip/demo/g", impostor)
-	b.Offer("", "/whip/demo/g", b.Guest("g")) // a guest reconnects
-	b.Set(`{"conflict":"replace"}`)
-	b.Offer("", "/whip/demo/g", impostor)
-	b.Offer("publication-busy", "/whip/demo", impostor)
+		squatter := b.Offer("", "/whip/demo/g", impostor)
+		b.Offer("", "/whip/demo/g", guest)
+		b.WantCause(squatter, "publication-busy")
+		b.Offer("publication-busy", "/whip/demo/g", impostor)
+		b.Offer("", "/whip/demo/g", b.Guest("g")) // a guest reconnects
+		b.Set(`{"conflict":"replace"}`)
+		b.Offer("", "/whip/demo/g", impostor)
+		b.Offer("publication-busy", "/whip/demo", impostor)
+	})
 }
 
 func TestAccessOneGuestCannotFillARoom(t *testing.T) {
@@ -65,12 +67,14 @@ func TestAccessOneGuestCannotFillARoom(t *testing.T) {
 
 func TestAccessConnectedCamerasAreNotLimitedAsOffers(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	b.Set(`{"max_publications":3}`)
-	guest := b.Guest("g")
-	for i := range 3 {
-		b.Publish(fmt.Sprint("camera", i), guest, "g")
-	}
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		b.Set(`{"max_publications":3}`)
+		guest := b.Guest("g")
+		for i := range 3 {
+			b.Publish(fmt.Sprint("camera", i), guest, "g")
+		}
+	})
 }
 
 // afterOffer runs a function before the client sees the response to its offer.
@@ -114,18 +118,20 @@ func TestAccessMuteFollowsTheParticipant(t *testing.T) {
 
 func TestAccessMuteSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	data := func(c *gateway.Config) { c.Data = dir }
-	b := fixture.StartRoom(t, data)
-	b.Publish("main", "publish-key", "key-")
-	b.Call("", "PATCH", "/v1/rooms/demo/publications/main", "moderate-key", `{"muted":{"video":true}}`)
-	if err := b.Node.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	b.Node = fixture.Start(t, fixture.WithKeys(t), data)
-	if pub := b.Publish("main", "publish-key", "key-"); !pub.Muted.Video {
-		t.Errorf("got %+v, want the video muted", pub)
-	}
+	sim.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		data := func(c *gateway.Config) { c.Data = dir }
+		b := fixture.StartRoom(t, data)
+		b.Publish("main", "publish-key", "key-")
+		b.Call("", "PATCH", "/v1/rooms/demo/publications/main", "moderate-key", `{"muted":{"video":true}}`)
+		if err := b.Node.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		b.Node = fixture.Start(t, fixture.WithKeys(t), data)
+		if pub := b.Publish("main", "publish-key", "key-"); !pub.Muted.Video {
+			t.Errorf("got %+v, want the video muted", pub)
+		}
+	})
 }
 
 // After a move, the room's sessions are on another node than its owner.

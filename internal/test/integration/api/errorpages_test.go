@@ -128,30 +128,32 @@ type noProgramProblem struct {
 // Without a program, a viewer is told the live publications if it may read the room's events.
 func TestNotLiveNamesThePublications(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	b.Set(`{"wait":false,"public":true}`)
-	play := func(path, token string) noProgramProblem {
-		headers := append(fixture.BearerOf(token), "Content-Type", "application/sdp")
-		return fixture.Decode[noProgramProblem](t, b.Node.Do(t, "POST", path, headers, fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly)))
-	}
-	empty := play("/whep/demo", "")
-	b.Publish("wide", "publish-key", "")
-	b.Publish("close", "publish-key", "")
-	b.Offer("", "/whip/demo/unconnected", "publish-key")
-
-	got := play("/whep/demo", b.Guest("ann"))
-	if got.Type != "/problems/not-live" || !slices.Equal(got.Publications, []string{"close", "wide"}) || !strings.Contains(got.Detail, "/whep/demo/close") {
-		t.Errorf("a guest: got %+v, want not-live with close and wide", got)
-	}
-	for name, got := range map[string]noProgramProblem{
-		"an anonymous viewer":       play("/whep/demo", ""),
-		"a token without subscribe": play("/whep/demo", "publish-key"),
-		"a named publication":       play("/whep/demo/other", b.Guest("bob")),
-	} {
-		if got.Type != empty.Type || got.Title != empty.Title || got.Detail != empty.Detail || got.Publications != nil {
-			t.Errorf("%s: got %+v, want %+v as in an empty room", name, got, empty)
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		b.Set(`{"wait":false,"public":true}`)
+		play := func(path, token string) noProgramProblem {
+			headers := append(fixture.BearerOf(token), "Content-Type", "application/sdp")
+			return fixture.Decode[noProgramProblem](t, b.Node.Do(t, "POST", path, headers, fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly)))
 		}
-	}
+		empty := play("/whep/demo", "")
+		b.Publish("wide", "publish-key", "")
+		b.Publish("close", "publish-key", "")
+		b.Offer("", "/whip/demo/unconnected", "publish-key")
+
+		got := play("/whep/demo", b.Guest("ann"))
+		if got.Type != "/problems/not-live" || !slices.Equal(got.Publications, []string{"close", "wide"}) || !strings.Contains(got.Detail, "/whep/demo/close") {
+			t.Errorf("a guest: got %+v, want not-live with close and wide", got)
+		}
+		for name, got := range map[string]noProgramProblem{
+			"an anonymous viewer":       play("/whep/demo", ""),
+			"a token without subscribe": play("/whep/demo", "publish-key"),
+			"a named publication":       play("/whep/demo/other", b.Guest("bob")),
+		} {
+			if got.Type != empty.Type || got.Title != empty.Title || got.Detail != empty.Detail || got.Publications != nil {
+				t.Errorf("%s: got %+v, want %+v as in an empty room", name, got, empty)
+			}
+		}
+	})
 }
 
 func TestNotLiveNamesThePublicationsOfAnotherNode(t *testing.T) {
@@ -172,20 +174,22 @@ func TestNotLiveNamesThePublicationsOfAnotherNode(t *testing.T) {
 // The player learns from the response to its offer that it may not read the room's events.
 func TestOfferMarksAnonymousViewers(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t)
-	check := func(token string, status int, want string) {
-		t.Helper()
-		headers := append(fixture.BearerOf(token), "Content-Type", "application/sdp")
-		resp := b.Node.Do(t, "POST", "/whep/demo", headers, fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly))
-		if got := resp.Header.Get("Sluice-Access"); resp.StatusCode != status || got != want {
-			t.Errorf("token %q: got %d with Sluice-Access %q, want %d with %q", token, resp.StatusCode, got, status, want)
+	sim.Run(t, func(t *testing.T) {
+		b := fixture.StartRoom(t)
+		check := func(token string, status int, want string) {
+			t.Helper()
+			headers := append(fixture.BearerOf(token), "Content-Type", "application/sdp")
+			resp := b.Node.Do(t, "POST", "/whep/demo", headers, fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly))
+			if got := resp.Header.Get("Sluice-Access"); resp.StatusCode != status || got != want {
+				t.Errorf("token %q: got %d with Sluice-Access %q, want %d with %q", token, resp.StatusCode, got, status, want)
+			}
 		}
-	}
-	check("", http.StatusUnauthorized, "")
-	b.Set(`{"wait":false,"public":true}`)
-	check("", http.StatusConflict, "public")
-	check(b.Guest("ann"), http.StatusConflict, "")
-	b.Set(`{"wait":true}`)
-	check("", http.StatusCreated, "public")
-	check(b.Guest("bob"), http.StatusCreated, "")
+		check("", http.StatusUnauthorized, "")
+		b.Set(`{"wait":false,"public":true}`)
+		check("", http.StatusConflict, "public")
+		check(b.Guest("ann"), http.StatusConflict, "")
+		b.Set(`{"wait":true}`)
+		check("", http.StatusCreated, "public")
+		check(b.Guest("bob"), http.StatusCreated, "")
+	})
 }

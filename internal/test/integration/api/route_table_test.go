@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // tokenGrants describes each token of requiredToken. Any one of the grants is enough.
@@ -124,35 +125,37 @@ func invalidTokens(t *testing.T, rooms auth.Pattern) []fixture.Expectation {
 // one.
 func TestSessionRouteTable(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t, fixture.WithKeys(t))
-	session, _ := n.Post(t, "/whip/demo", fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish)), fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	table := append(invalidTokens(t, "demo")[1:],
-		fixture.Expectation{Name: "another room", Token: fixture.Mint(t, fixture.ClaimsWith("ann", "other", fixture.AllGrants...)), Problem: "insufficient-scope"},
-		fixture.Expectation{Name: "another grant", Token: fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Subscribe, auth.Moderate)), Problem: "insufficient-scope"})
-	tried := 0
-	for _, route := range n.Routes() {
-		method, path, _ := strings.Cut(route, " ")
-		if !strings.HasPrefix(path, "/s/:session") || method == http.MethodOptions {
-			continue
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.WithKeys(t))
+		session, _ := n.Post(t, "/whip/demo", fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish)), fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		table := append(invalidTokens(t, "demo")[1:],
+			fixture.Expectation{Name: "another room", Token: fixture.Mint(t, fixture.ClaimsWith("ann", "other", fixture.AllGrants...)), Problem: "insufficient-scope"},
+			fixture.Expectation{Name: "another grant", Token: fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Subscribe, auth.Moderate)), Problem: "insufficient-scope"})
+		tried := 0
+		for _, route := range n.Routes() {
+			method, path, _ := strings.Cut(route, " ")
+			if !strings.HasPrefix(path, "/s/:session") || method == http.MethodOptions {
+				continue
+			}
+			tried++
+			at := method + " " + strings.Replace(path, "/s/:session", session, 1)
+			for _, want := range table {
+				n.Expect(t, at, want)
+			}
+			switch {
+			case strings.HasSuffix(path, "/refresh"):
+				n.Expect(t, at, fixture.Expectation{Name: "none", Token: "", Problem: "unauthorized"})
+			case method != http.MethodDelete || path != "/s/:session":
+				n.Expect(t, at, fixture.Expectation{Name: "none", Token: "", Problem: ""})
+			}
 		}
-		tried++
-		at := method + " " + strings.Replace(path, "/s/:session", session, 1)
-		for _, want := range table {
-			n.Expect(t, at, want)
+		if tried < 10 {
+			t.Errorf("only %d routes of sessions were tried", tried)
 		}
-		switch {
-		case strings.HasSuffix(path, "/refresh"):
-			n.Expect(t, at, fixture.Expectation{Name: "none", Token: "", Problem: "unauthorized"})
-		case method != http.MethodDelete || path != "/s/:session":
-			n.Expect(t, at, fixture.Expectation{Name: "none", Token: "", Problem: ""})
+		if resp := n.Do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK || n.CauseOf(t, session) != "deleted" {
+			t.Errorf("the session ended early: got %d, cause %q", resp.StatusCode, n.CauseOf(t, session))
 		}
-	}
-	if tried < 10 {
-		t.Errorf("only %d routes of sessions were tried", tried)
-	}
-	if resp := n.Do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK || n.CauseOf(t, session) != "deleted" {
-		t.Errorf("the session ended early: got %d, cause %q", resp.StatusCode, n.CauseOf(t, session))
-	}
+	})
 }
 
 // TestNoRouteRevealsRooms checks on every route that an unauthorized caller gets the

@@ -147,24 +147,26 @@ func TestHLSPasswordWithoutAuthentication(t *testing.T) {
 // its response. A key from that moment would outlast a later password.
 func TestHLSGivesNoKeyWhileARoomCloses(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
-	var done atomic.Bool
-	var viewers sync.WaitGroup
-	defer viewers.Wait()
-	defer done.Store(true)
-	for range 2 {
-		viewers.Go(func() {
-			for i := 0; i < 1000 && !done.Load(); i++ {
-				if a := n.Do(t, "GET", "/v1/rooms/demo/hls", nil, ""); strings.Contains(a.Body, "key=") {
-					t.Errorf("got %s for an anonymous caller, want no key", a.Body)
-					return
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		n.CreateRoom(t, "", `{"name":"demo","hls":true}`)
+		var done atomic.Bool
+		var viewers sync.WaitGroup
+		defer viewers.Wait()
+		defer done.Store(true)
+		for range 2 {
+			viewers.Go(func() {
+				for i := 0; i < 1000 && !done.Load(); i++ {
+					if a := n.Do(t, "GET", "/v1/rooms/demo/hls", nil, ""); strings.Contains(a.Body, "key=") {
+						t.Errorf("got %s for an anonymous caller, want no key", a.Body)
+						return
+					}
 				}
-			}
-		})
-	}
-	for range 20 {
-		n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"locked":true}`)
-		n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"locked":false}`)
-	}
+			})
+		}
+		for range 20 {
+			n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"locked":true}`)
+			n.DoJSON(t, http.MethodPatch, "/v1/rooms/demo", "", `{"locked":false}`)
+		}
+	})
 }

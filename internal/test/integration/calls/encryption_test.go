@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // startEncryptionFixture returns a fixture whose room has no password, which is slow to hash.
@@ -44,35 +45,39 @@ func TestEncryptionExcludesSettings(t *testing.T) {
 
 func TestEncryptedRoomIsNotDecoded(t *testing.T) {
 	t.Parallel()
-	b := startEncryptionFixture(t, `{"name":"demo","e2ee":true}`)
-	b.Call("room-encrypted", "POST", fixture.DemoRecordings, "record-key-1", `{}`)
-	b.Publish("main", "publish-key", "")
-	b.Call("room-encrypted", "POST", fixture.DemoRecordings, "record-key-1", `{}`)
-	b.Call("room-encrypted", "POST", fixture.DemoRecordings, "record-key-1", `{"compose":"grid"}`)
-	b.Call("room-encrypted", "GET", "/v1/rooms/demo/publications/main/thumbnail", "moderate-key", "")
-	b.Call("room-encrypted", "GET", "/hls/demo/index.m3u8", "watch-key-1", "")
-	b.Call("unauthorized", "GET", "/hls/demo/index.m3u8", "", "")
-	b.Call("room-in-use", "PATCH", "/v1/rooms/demo", "all-admin-key", `{"e2ee":false}`)
-	b.Set(`{"e2ee":true,"locked":true}`)
+	sim.Run(t, func(t *testing.T) {
+		b := startEncryptionFixture(t, `{"name":"demo","e2ee":true}`)
+		b.Call("room-encrypted", "POST", fixture.DemoRecordings, "record-key-1", `{}`)
+		b.Publish("main", "publish-key", "")
+		b.Call("room-encrypted", "POST", fixture.DemoRecordings, "record-key-1", `{}`)
+		b.Call("room-encrypted", "POST", fixture.DemoRecordings, "record-key-1", `{"compose":"grid"}`)
+		b.Call("room-encrypted", "GET", "/v1/rooms/demo/publications/main/thumbnail", "moderate-key", "")
+		b.Call("room-encrypted", "GET", "/hls/demo/index.m3u8", "watch-key-1", "")
+		b.Call("unauthorized", "GET", "/hls/demo/index.m3u8", "", "")
+		b.Call("room-in-use", "PATCH", "/v1/rooms/demo", "all-admin-key", `{"e2ee":false}`)
+		b.Set(`{"e2ee":true,"locked":true}`)
+	})
 }
 
 func TestEncryptionDoesNotChangeInUse(t *testing.T) {
 	t.Parallel()
-	b := startEncryptionFixture(t, `{"name":"demo"}`)
-	refusal := func() string {
-		return b.Call("room-in-use", "PATCH", "/v1/rooms/demo", "all-admin-key", `{"e2ee":true}`).Body
-	}
-	pub := b.Publish("main", "publish-key", "")
-	if got := refusal(); !strings.Contains(got, "has a publisher") {
-		t.Errorf("got %s, want the publisher as the cause", got)
-	}
-	started := fixture.Decode[fixture.RecordingJSON](t, b.Call("", "POST", fixture.DemoRecordings, "record-key-1", `{}`))
-	gatewaytest.Eventually(t, "the recording is the cause", func() bool { return strings.Contains(refusal(), "being recorded") })
-	b.Kick(pub.Session)
-	refusal() // the recording waits for the publisher to return
-	b.Call("", "POST", "/v1/recordings/"+started.ID+"/stop", "record-key-1", "")
-	gatewaytest.Eventually(t, "the setting changes", func() bool {
-		return fixture.ProblemName(t, b.Node.DoJSON(t, "PATCH", "/v1/rooms/demo", "all-admin-key", `{"e2ee":true}`)) == ""
+	sim.Run(t, func(t *testing.T) {
+		b := startEncryptionFixture(t, `{"name":"demo"}`)
+		refusal := func() string {
+			return b.Call("room-in-use", "PATCH", "/v1/rooms/demo", "all-admin-key", `{"e2ee":true}`).Body
+		}
+		pub := b.Publish("main", "publish-key", "")
+		if got := refusal(); !strings.Contains(got, "has a publisher") {
+			t.Errorf("got %s, want the publisher as the cause", got)
+		}
+		started := fixture.Decode[fixture.RecordingJSON](t, b.Call("", "POST", fixture.DemoRecordings, "record-key-1", `{}`))
+		gatewaytest.Eventually(t, "the recording is the cause", func() bool { return strings.Contains(refusal(), "being recorded") })
+		b.Kick(pub.Session)
+		refusal() // the recording waits for the publisher to return
+		b.Call("", "POST", "/v1/recordings/"+started.ID+"/stop", "record-key-1", "")
+		gatewaytest.Eventually(t, "the setting changes", func() bool {
+			return fixture.ProblemName(t, b.Node.DoJSON(t, "PATCH", "/v1/rooms/demo", "all-admin-key", `{"e2ee":true}`)) == ""
+		})
 	})
 }
 

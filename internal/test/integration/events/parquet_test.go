@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestParquetSettings(t *testing.T) {
@@ -45,28 +46,30 @@ func TestParquetSettings(t *testing.T) {
 // The time to write at shutdown is limited, so on a busy machine the next start may have to.
 func TestParquetExport(t *testing.T) {
 	t.Parallel()
-	data, store := t.TempDir(), t.TempDir()
-	set := func(c *gateway.Config) { c.Data, c.Analytics, c.AnalyticsStore, c.TURN = data, "off", store, "" }
-	n := gatewaytest.Start(t, set)
-	n.WaitReady(t)
-	gatewaytest.Publish(t, n.URL(), "demo", 10, gatewaytest.Codecs()[0]).Close(t)
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	gatewaytest.Start(t, set, func(c *gateway.Config) { c.AnalyticsStoreInterval = time.Second })
+	sim.Run(t, func(t *testing.T) {
+		data, store := t.TempDir(), t.TempDir()
+		set := func(c *gateway.Config) { c.Data, c.Analytics, c.AnalyticsStore, c.TURN = data, "off", store, "" }
+		n := gatewaytest.Start(t, set)
+		n.WaitReady(t)
+		gatewaytest.Publish(t, n.URL(), "demo", 10, gatewaytest.Codecs()[0]).Close(t)
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		gatewaytest.Start(t, set, func(c *gateway.Config) { c.AnalyticsStoreInterval = time.Second })
 
-	type event struct {
-		Type string `parquet:"type"`
-		Room string `parquet:"room,optional"`
-	}
-	gatewaytest.Eventually(t, "the files have the session's summary", func() bool {
-		names, _ := filepath.Glob(filepath.Join(store, "date=*", "*.parquet"))
-		return slices.ContainsFunc(names, func(name string) bool {
-			events, err := parquet.ReadFile[event](name)
-			if err != nil {
-				t.Error(err)
-			}
-			return slices.Contains(events, event{"session.summary", "demo"})
+		type event struct {
+			Type string `parquet:"type"`
+			Room string `parquet:"room,optional"`
+		}
+		gatewaytest.Eventually(t, "the files have the session's summary", func() bool {
+			names, _ := filepath.Glob(filepath.Join(store, "date=*", "*.parquet"))
+			return slices.ContainsFunc(names, func(name string) bool {
+				events, err := parquet.ReadFile[event](name)
+				if err != nil {
+					t.Error(err)
+				}
+				return slices.Contains(events, event{"session.summary", "demo"})
+			})
 		})
 	})
 }

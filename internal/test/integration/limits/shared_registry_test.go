@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/calls"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -80,23 +81,25 @@ func testRegistryIsShared(t *testing.T) {
 // A change registers an implicit room, which then keeps its place without a publisher.
 func TestRegisteringAnImplicitRoomIsCharged(t *testing.T) {
 	t.Parallel()
-	const places, kept = 20, 2
-	b := fixture.StartRoom(t, func(cfg *gateway.Config) { cfg.MaxRooms = places })
-	tenant := fixture.Mint(t, fixture.ClaimsWith("eve", "acme-*", auth.All))
-	for i := range places - kept - 1 { // "demo" has one
-		b.Node.CreateRoom(t, tenant, fmt.Sprintf(`{"name":"acme-%d"}`, i))
-	}
-	b.Call("room-not-found", "PATCH", "/v1/rooms/acme-a", tenant, `{}`)
-	for _, room := range []string{"acme-a", "acme-b"} {
-		gatewaytest.Publish(t, b.Node.URL(), room+"/main?token="+tenant, 30, fixture.CodecNamed(t, "VP8"))
-		testwait.Eventually(t, "the room is live", func() bool {
-			return strings.Contains(b.Node.DoJSON(t, "GET", "/v1/rooms/"+room, tenant, "").Body, `"live":true`)
-		})
-	}
-	b.Call("registry-quota", "PATCH", "/v1/rooms/acme-a", tenant, `{}`)
-	b.Call("registry-quota", "PATCH", "/v1/rooms/acme-a/publications/main", tenant, `{"program":true}`)
-	b.Call("", "PATCH", "/v1/rooms/acme-a", tenant, `{"locked":true}`)
-	b.Call("", "PATCH", "/v1/rooms/acme-a", tenant, `{"wait":true}`)
-	b.Call("registry-quota", "PATCH", "/v1/rooms/acme-b", tenant, `{"locked":true}`)
-	b.Call("", "PATCH", "/v1/rooms/acme-b", "all-admin-key", `{"locked":true}`)
+	sim.Run(t, func(t *testing.T) {
+		const places, kept = 20, 2
+		b := fixture.StartRoom(t, func(cfg *gateway.Config) { cfg.MaxRooms = places })
+		tenant := fixture.Mint(t, fixture.ClaimsWith("eve", "acme-*", auth.All))
+		for i := range places - kept - 1 { // "demo" has one
+			b.Node.CreateRoom(t, tenant, fmt.Sprintf(`{"name":"acme-%d"}`, i))
+		}
+		b.Call("room-not-found", "PATCH", "/v1/rooms/acme-a", tenant, `{}`)
+		for _, room := range []string{"acme-a", "acme-b"} {
+			gatewaytest.Publish(t, b.Node.URL(), room+"/main?token="+tenant, 30, fixture.CodecNamed(t, "VP8"))
+			testwait.Eventually(t, "the room is live", func() bool {
+				return strings.Contains(b.Node.DoJSON(t, "GET", "/v1/rooms/"+room, tenant, "").Body, `"live":true`)
+			})
+		}
+		b.Call("registry-quota", "PATCH", "/v1/rooms/acme-a", tenant, `{}`)
+		b.Call("registry-quota", "PATCH", "/v1/rooms/acme-a/publications/main", tenant, `{"program":true}`)
+		b.Call("", "PATCH", "/v1/rooms/acme-a", tenant, `{"locked":true}`)
+		b.Call("", "PATCH", "/v1/rooms/acme-a", tenant, `{"wait":true}`)
+		b.Call("registry-quota", "PATCH", "/v1/rooms/acme-b", tenant, `{"locked":true}`)
+		b.Call("", "PATCH", "/v1/rooms/acme-b", "all-admin-key", `{"locked":true}`)
+	})
 }

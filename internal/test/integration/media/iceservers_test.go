@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -56,24 +57,26 @@ func TestICEServerLinks(t *testing.T) {
 
 func TestICEServersFileIsReloaded(t *testing.T) {
 	t.Parallel()
-	cfg := fixture.LoopbackConfig(t)
-	cfg.ICEServersFile = filepath.Join(t.TempDir(), "ice-servers")
-	fixture.WriteFile(t, cfg.ICEServersFile, "stun:first.example\n")
-	n, log, hangup, _ := fixture.StartReloadable(t, cfg)
-	link := func() string { return fixture.AsNode(n).Do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Link") }
-	if got := link(); got != `<stun:first.example>; rel="ice-server"` {
-		t.Errorf("got %q", got)
-	}
-	fixture.WriteFile(t, cfg.ICEServersFile, "turn:second.example secret=not-for-the-log-either extra extra\n")
-	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the broken file is logged", func() bool { return log.Count("configuration not reloaded") > 0 })
-	if got := link(); got != `<stun:first.example>; rel="ice-server"` {
-		t.Errorf("after a broken file: got %q", got)
-	}
-	if log.Count("not-for-the-log") > 0 {
-		t.Error("the log has a secret in it")
-	}
-	fixture.WriteFile(t, cfg.ICEServersFile, "stun:second.example\n")
-	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the new server", func() bool { return link() == `<stun:second.example>; rel="ice-server"` })
+	sim.Run(t, func(t *testing.T) {
+		cfg := fixture.LoopbackConfig(t)
+		cfg.ICEServersFile = filepath.Join(t.TempDir(), "ice-servers")
+		fixture.WriteFile(t, cfg.ICEServersFile, "stun:first.example\n")
+		n, log, hangup, _ := fixture.StartReloadable(t, cfg)
+		link := func() string { return fixture.AsNode(n).Do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Link") }
+		if got := link(); got != `<stun:first.example>; rel="ice-server"` {
+			t.Errorf("got %q", got)
+		}
+		fixture.WriteFile(t, cfg.ICEServersFile, "turn:second.example secret=not-for-the-log-either extra extra\n")
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, "the broken file is logged", func() bool { return log.Count("configuration not reloaded") > 0 })
+		if got := link(); got != `<stun:first.example>; rel="ice-server"` {
+			t.Errorf("after a broken file: got %q", got)
+		}
+		if log.Count("not-for-the-log") > 0 {
+			t.Error("the log has a secret in it")
+		}
+		fixture.WriteFile(t, cfg.ICEServersFile, "stun:second.example\n")
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, "the new server", func() bool { return link() == `<stun:second.example>; rel="ice-server"` })
+	})
 }

@@ -25,50 +25,52 @@ import (
 
 func TestRecordingAPI(t *testing.T) {
 	t.Parallel()
-	keys := filepath.Join(t.TempDir(), "keys")
-	fixture.WriteFile(t, keys, "publish-key-1 demo publish\nrecord-key-1 demo record\nrecord-key-2 other record\n")
-	n := fixture.Start(t, fixture.WithRecording, func(c *gateway.Config) { c.AuthTokenFile = keys })
-	a, otherRoom, anonymous := fixture.RecordingClient{T: t, Node: n, Token: "record-key-1"}, fixture.RecordingClient{T: t, Node: n, Token: "record-key-2"}, fixture.RecordingClient{T: t, Node: n, Token: ""}
-	const all = "/v1/rooms/demo/recordings"
-	a.Do(409, "POST", all, "")
-	a.Publish()
-	a.Do(422, "POST", all, `{"layers":"some"}`)
-	a.Do(422, "POST", all, `{"publication":"../x"}`)
-	one := strings.TrimPrefix(a.Do(201, "POST", all, "").Header.Get("Location"), n.URL())
-	a.Do(409, "POST", all, "{}")
-	a.Do(409, "GET", one+"/file", "")
-	a.Do(409, "DELETE", one, "")
-	otherRoom.Do(404, "POST", one+"/stop", "")
-	a.Await("the recording has media", fixture.HasMedia)
-	a.Do(200, "POST", one+"/stop", "")
-	part := a.Await("the recording is ready", fixture.AllEnded)[0].Parts[0]
-	if got := fixture.Decode[fixture.RecordingJSON](t, a.Do(200, "GET", one, "")); len(got.Parts[0].Chain) != 1 || part.Chain != nil {
-		t.Errorf("got the chain %v, and in the list %v", got.Parts[0].Chain, part.Chain)
-	}
+	sim.Run(t, func(t *testing.T) {
+		keys := filepath.Join(t.TempDir(), "keys")
+		fixture.WriteFile(t, keys, "publish-key-1 demo publish\nrecord-key-1 demo record\nrecord-key-2 other record\n")
+		n := fixture.Start(t, fixture.WithRecording, func(c *gateway.Config) { c.AuthTokenFile = keys })
+		a, otherRoom, anonymous := fixture.RecordingClient{T: t, Node: n, Token: "record-key-1"}, fixture.RecordingClient{T: t, Node: n, Token: "record-key-2"}, fixture.RecordingClient{T: t, Node: n, Token: ""}
+		const all = "/v1/rooms/demo/recordings"
+		a.Do(409, "POST", all, "")
+		a.Publish()
+		a.Do(422, "POST", all, `{"layers":"some"}`)
+		a.Do(422, "POST", all, `{"publication":"../x"}`)
+		one := strings.TrimPrefix(a.Do(201, "POST", all, "").Header.Get("Location"), n.URL())
+		a.Do(409, "POST", all, "{}")
+		a.Do(409, "GET", one+"/file", "")
+		a.Do(409, "DELETE", one, "")
+		otherRoom.Do(404, "POST", one+"/stop", "")
+		a.Await("the recording has media", fixture.HasMedia)
+		a.Do(200, "POST", one+"/stop", "")
+		part := a.Await("the recording is ready", fixture.AllEnded)[0].Parts[0]
+		if got := fixture.Decode[fixture.RecordingJSON](t, a.Do(200, "GET", one, "")); len(got.Parts[0].Chain) != 1 || part.Chain != nil {
+			t.Errorf("got the chain %v, and in the list %v", got.Parts[0].Chain, part.Chain)
+		}
 
-	head := a.Do(206, "GET", one+"/file", "", "Range", "bytes=0-99")
-	tail := a.Do(206, "GET", one+"/files/0", "", "Range", "bytes=100-", "If-Range", head.Header.Get("ETag"))
-	if sum := fmt.Sprintf("%x", sha256.Sum256([]byte(head.Body+tail.Body))); sum != part.SHA256 {
-		t.Errorf("two ranges have the hash %s, want %s", sum, part.SHA256)
-	}
-	a.Do(304, "GET", one+"/file", "", "If-None-Match", head.Header.Get("ETag"))
-	a.Do(416, "GET", one+"/file", "", "Range", "bytes=99999999-")
-	for _, name := range []string{"1", "-1", "00", "..", "%2e%2e", "..%2frecording.json", "%00", strings.Repeat("a", 4096)} {
-		a.Do(404, "GET", one+"/files/"+name, "")
-		a.Do(404, "GET", "/v1/recordings/"+name+"/file", "")
-	}
+		head := a.Do(206, "GET", one+"/file", "", "Range", "bytes=0-99")
+		tail := a.Do(206, "GET", one+"/files/0", "", "Range", "bytes=100-", "If-Range", head.Header.Get("ETag"))
+		if sum := fmt.Sprintf("%x", sha256.Sum256([]byte(head.Body+tail.Body))); sum != part.SHA256 {
+			t.Errorf("two ranges have the hash %s, want %s", sum, part.SHA256)
+		}
+		a.Do(304, "GET", one+"/file", "", "If-None-Match", head.Header.Get("ETag"))
+		a.Do(416, "GET", one+"/file", "", "Range", "bytes=99999999-")
+		for _, name := range []string{"1", "-1", "00", "..", "%2e%2e", "..%2frecording.json", "%00", strings.Repeat("a", 4096)} {
+			a.Do(404, "GET", one+"/files/"+name, "")
+			a.Do(404, "GET", "/v1/recordings/"+name+"/file", "")
+		}
 
-	_, key, _ := strings.Cut(part.URL, "?")
-	anonymous.Do(200, "GET", one+"/files/0?"+key, "")
-	anonymous.Do(401, "GET", one+"/files/0?"+key+"0", "") // an extended expiry
-	anonymous.Do(401, "GET", one+"/files/1?"+key, "")
-	anonymous.Do(401, "DELETE", one+"?"+key, "")
-	otherRoom.Do(404, "GET", one+"/file", "")
-	if want := `sluice_recordings{state="ready"} 1`; !strings.Contains(n.Metrics(t), want) {
-		t.Errorf("the metrics lack %s", want)
-	}
-	a.Do(204, "DELETE", one, "")
-	anonymous.Do(404, "GET", one+"/files/0?"+key, "")
+		_, key, _ := strings.Cut(part.URL, "?")
+		anonymous.Do(200, "GET", one+"/files/0?"+key, "")
+		anonymous.Do(401, "GET", one+"/files/0?"+key+"0", "") // an extended expiry
+		anonymous.Do(401, "GET", one+"/files/1?"+key, "")
+		anonymous.Do(401, "DELETE", one+"?"+key, "")
+		otherRoom.Do(404, "GET", one+"/file", "")
+		if want := `sluice_recordings{state="ready"} 1`; !strings.Contains(n.Metrics(t), want) {
+			t.Errorf("the metrics lack %s", want)
+		}
+		a.Do(204, "DELETE", one, "")
+		anonymous.Do(404, "GET", one+"/files/0?"+key, "")
+	})
 }
 
 func autoRoom(t *testing.T, n fixture.Node) (fixture.RecordingClient, *fixture.LogReader) {
@@ -82,38 +84,44 @@ func autoRoom(t *testing.T, n fixture.Node) (fixture.RecordingClient, *fixture.L
 
 func TestAutoRecordingExpires(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	a, log := autoRoom(t, fixture.Start(t, fixture.WithRecording, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = dir, time.Second }))
-	id := fixture.NextRecordingEvent(t, log, events.RecordingStarted).Recording
-	a.Await("the recording has media", fixture.HasMedia)
-	a.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
-	for _, want := range []events.Type{events.RecordingStopped, events.RecordingReady, events.RecordingDeleted} {
-		if got := fixture.NextRecordingEvent(t, log, want); got.Recording != id || got.Bytes == 0 {
-			t.Errorf("%s: got %+v", want, got)
+	sim.Run(t, func(t *testing.T) {
+		dir := t.TempDir()
+		a, log := autoRoom(t, fixture.Start(t, fixture.WithRecording, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = dir, time.Second }))
+		id := fixture.NextRecordingEvent(t, log, events.RecordingStarted).Recording
+		a.Await("the recording has media", fixture.HasMedia)
+		a.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
+		for _, want := range []events.Type{events.RecordingStopped, events.RecordingReady, events.RecordingDeleted} {
+			if got := fixture.NextRecordingEvent(t, log, want); got.Recording != id || got.Bytes == 0 {
+				t.Errorf("%s: got %+v", want, got)
+			}
 		}
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("%v is left (%v)", left, err)
-	}
+		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+			t.Errorf("%v is left (%v)", left, err)
+		}
+	})
 }
 
 func TestAutoRecordingReportsFullDisk(t *testing.T) {
 	t.Parallel()
-	a, log := autoRoom(t, fixture.Start(t, func(c *gateway.Config) { c.RecordMinFree = 1 << 60 }))
-	if got := fixture.NextRecordingEvent(t, log, events.RecordingFailed); !strings.Contains(got.Error, "too full") {
-		t.Errorf("got %+v", got)
-	}
-	a.Do(507, "POST", "/v1/rooms/demo/recordings", "")
+	sim.Run(t, func(t *testing.T) {
+		a, log := autoRoom(t, fixture.Start(t, func(c *gateway.Config) { c.RecordMinFree = 1 << 60 }))
+		if got := fixture.NextRecordingEvent(t, log, events.RecordingFailed); !strings.Contains(got.Error, "too full") {
+			t.Errorf("got %+v", got)
+		}
+		a.Do(507, "POST", "/v1/rooms/demo/recordings", "")
+	})
 }
 
 func TestRotatedRecordingsAreKeptBySize(t *testing.T) {
 	t.Parallel()
-	a, log := autoRoom(t, fixture.Start(t, fixture.WithRecording, func(c *gateway.Config) { c.RecordRotate, c.RecordKeepSize = time.Second, 1 }))
-	first := fixture.NextRecordingEvent(t, log, events.RecordingStarted).Recording
-	a.Await("the first is deleted", func(list []fixture.RecordingJSON) bool { return len(list) > 0 && list[0].Series == first })
-	a.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
-	a.Await("the newest is left", func(list []fixture.RecordingJSON) bool {
-		return fixture.AllEnded(list) && len(slices.DeleteFunc(list, func(r fixture.RecordingJSON) bool { return r.State != recording.Ready })) == 1
+	sim.Run(t, func(t *testing.T) {
+		a, log := autoRoom(t, fixture.Start(t, fixture.WithRecording, func(c *gateway.Config) { c.RecordRotate, c.RecordKeepSize = time.Second, 1 }))
+		first := fixture.NextRecordingEvent(t, log, events.RecordingStarted).Recording
+		a.Await("the first is deleted", func(list []fixture.RecordingJSON) bool { return len(list) > 0 && list[0].Series == first })
+		a.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
+		a.Await("the newest is left", func(list []fixture.RecordingJSON) bool {
+			return fixture.AllEnded(list) && len(slices.DeleteFunc(list, func(r fixture.RecordingJSON) bool { return r.State != recording.Ready })) == 1
+		})
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -27,69 +28,71 @@ type sessionJSON struct {
 // a publication or the room.
 func TestModeratePublications(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	vp8 := fixture.CodecNamed(t, "VP8")
-	for _, name := range []string{"one", "two"} {
-		gatewaytest.Publish(t, n.URL(), "demo/"+name, 10, vp8)
-	}
-	get := func(name string) publicationJSON {
-		t.Helper()
-		return fixture.Decode[publicationJSON](t, n.Do(t, "GET", "/v1/rooms/demo/publications/"+name, nil, ""))
-	}
-	patch := func(path, body string) fixture.Response {
-		t.Helper()
-		a := n.Do(t, "PATCH", path, fixture.AsJSON, body)
-		if a.StatusCode != http.StatusOK {
-			t.Errorf("%s %s: got %d %s", path, body, a.StatusCode, a.Body)
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		vp8 := fixture.CodecNamed(t, "VP8")
+		for _, name := range []string{"one", "two"} {
+			gatewaytest.Publish(t, n.URL(), "demo/"+name, 10, vp8)
 		}
-		return a
-	}
-	testwait.Eventually(t, "both are live", func() bool { return get("one").Live && get("two").Live })
-	const one = "/v1/rooms/demo/publications/one"
-	for _, tc := range []struct {
-		body         string
-		audio, video bool
-	}{
-		{`{"muted":{"video":true}}`, false, true},
-		{`{"muted":{"audio":true}}`, true, true}, // omitted fields keep their value
-		{`{}`, true, true},
-		{`{"muted":{"video":null}}`, true, false},
-		{`{"muted":null}`, false, false},
-	} {
-		got := fixture.Decode[publicationJSON](t, patch(one, tc.body))
-		if got.Muted.Audio != tc.audio || got.Muted.Video != tc.video || got != get("one") {
-			t.Errorf("%s: got %+v", tc.body, got)
+		get := func(name string) publicationJSON {
+			t.Helper()
+			return fixture.Decode[publicationJSON](t, n.Do(t, "GET", "/v1/rooms/demo/publications/"+name, nil, ""))
 		}
-	}
-	roomProgram := func() string {
-		t.Helper()
-		if p := fixture.Decode[fixture.RoomJSON](t, n.Do(t, "GET", "/v1/rooms/demo", nil, "")).Program; p != nil {
-			return *p
+		patch := func(path, body string) fixture.Response {
+			t.Helper()
+			a := n.Do(t, "PATCH", path, fixture.AsJSON, body)
+			if a.StatusCode != http.StatusOK {
+				t.Errorf("%s %s: got %d %s", path, body, a.StatusCode, a.Body)
+			}
+			return a
 		}
-		return ""
-	}
-	if p := roomProgram(); p != "" {
-		t.Errorf("with two live and none chosen the program is %q", p)
-	}
-	if got := fixture.Decode[publicationJSON](t, patch(one, `{"program":true}`)); !got.Program || roomProgram() != "one" {
-		t.Errorf("got %+v, and the room's program is %q", got, roomProgram())
-	}
-	patch("/v1/rooms/demo", `{"program":"two"}`)
-	if get("one").Program || !get("two").Program {
-		t.Errorf("got %+v and %+v, want two on the program", get("one"), get("two"))
-	}
-	patch(one, `{"program":false}`) // one is not the program, so nothing changes
-	if p := roomProgram(); p != "two" {
-		t.Errorf("the program is %q, want two", p)
-	}
-	patch("/v1/rooms/demo/publications/two", `{"program":false}`)
-	if p := roomProgram(); p != "" {
-		t.Errorf("the program is %q, want none", p)
-	}
-	patch("/v1/rooms/demo", `{"program":"later"}`)
-	if p := roomProgram(); p != "later" {
-		t.Errorf("got the program %q, want later, which need not exist yet", p)
-	}
+		testwait.Eventually(t, "both are live", func() bool { return get("one").Live && get("two").Live })
+		const one = "/v1/rooms/demo/publications/one"
+		for _, tc := range []struct {
+			body         string
+			audio, video bool
+		}{
+			{`{"muted":{"video":true}}`, false, true},
+			{`{"muted":{"audio":true}}`, true, true}, // omitted fields keep their value
+			{`{}`, true, true},
+			{`{"muted":{"video":null}}`, true, false},
+			{`{"muted":null}`, false, false},
+		} {
+			got := fixture.Decode[publicationJSON](t, patch(one, tc.body))
+			if got.Muted.Audio != tc.audio || got.Muted.Video != tc.video || got != get("one") {
+				t.Errorf("%s: got %+v", tc.body, got)
+			}
+		}
+		roomProgram := func() string {
+			t.Helper()
+			if p := fixture.Decode[fixture.RoomJSON](t, n.Do(t, "GET", "/v1/rooms/demo", nil, "")).Program; p != nil {
+				return *p
+			}
+			return ""
+		}
+		if p := roomProgram(); p != "" {
+			t.Errorf("with two live and none chosen the program is %q", p)
+		}
+		if got := fixture.Decode[publicationJSON](t, patch(one, `{"program":true}`)); !got.Program || roomProgram() != "one" {
+			t.Errorf("got %+v, and the room's program is %q", got, roomProgram())
+		}
+		patch("/v1/rooms/demo", `{"program":"two"}`)
+		if get("one").Program || !get("two").Program {
+			t.Errorf("got %+v and %+v, want two on the program", get("one"), get("two"))
+		}
+		patch(one, `{"program":false}`) // one is not the program, so nothing changes
+		if p := roomProgram(); p != "two" {
+			t.Errorf("the program is %q, want two", p)
+		}
+		patch("/v1/rooms/demo/publications/two", `{"program":false}`)
+		if p := roomProgram(); p != "" {
+			t.Errorf("the program is %q, want none", p)
+		}
+		patch("/v1/rooms/demo", `{"program":"later"}`)
+		if p := roomProgram(); p != "later" {
+			t.Errorf("got the program %q, want later, which need not exist yet", p)
+		}
+	})
 }
 
 // TestConcurrentModeration checks that concurrent changes to different fields all take
@@ -130,46 +133,50 @@ func TestConcurrentModeration(t *testing.T) {
 // change.
 func TestPublicationPreconditions(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	gatewaytest.Publish(t, n.URL(), "demo/one", 10, fixture.CodecNamed(t, "VP8"))
-	const one = "/v1/rooms/demo/publications/one"
-	testwait.Eventually(t, "the publication is live", func() bool { return fixture.Decode[publicationJSON](t, n.Do(t, "GET", one, nil, "")).Live })
-	tag := n.Do(t, "GET", "/v1/rooms/demo", nil, "").Header.Get("ETag")
-	for _, headers := range [][]string{{"If-Match", tag}, {"If-Match", `"x"`}, {"If-None-Match", "*"}} {
-		a := n.Do(t, "PATCH", one, append(headers, fixture.AsJSON...), `{"muted":{"audio":true},"program":true}`)
-		if a.StatusCode != http.StatusPreconditionFailed {
-			t.Errorf("%v: got %d %s, want 412", headers, a.StatusCode, a.Body)
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		gatewaytest.Publish(t, n.URL(), "demo/one", 10, fixture.CodecNamed(t, "VP8"))
+		const one = "/v1/rooms/demo/publications/one"
+		testwait.Eventually(t, "the publication is live", func() bool { return fixture.Decode[publicationJSON](t, n.Do(t, "GET", one, nil, "")).Live })
+		tag := n.Do(t, "GET", "/v1/rooms/demo", nil, "").Header.Get("ETag")
+		for _, headers := range [][]string{{"If-Match", tag}, {"If-Match", `"x"`}, {"If-None-Match", "*"}} {
+			a := n.Do(t, "PATCH", one, append(headers, fixture.AsJSON...), `{"muted":{"audio":true},"program":true}`)
+			if a.StatusCode != http.StatusPreconditionFailed {
+				t.Errorf("%v: got %d %s, want 412", headers, a.StatusCode, a.Body)
+			}
 		}
-	}
-	if got := fixture.Decode[publicationJSON](t, n.Do(t, "GET", one, nil, "")); got.Muted.Audio {
-		t.Errorf("a refused change was applied: %+v", got)
-	}
-	if a := n.Do(t, "PATCH", one, append([]string{"If-Match", "*"}, fixture.AsJSON...), `{"muted":{"audio":true}}`); a.StatusCode != http.StatusOK {
-		t.Errorf("If-Match: *: got %d %s, want 200", a.StatusCode, a.Body)
-	}
+		if got := fixture.Decode[publicationJSON](t, n.Do(t, "GET", one, nil, "")); got.Muted.Audio {
+			t.Errorf("a refused change was applied: %+v", got)
+		}
+		if a := n.Do(t, "PATCH", one, append([]string{"If-Match", "*"}, fixture.AsJSON...), `{"muted":{"audio":true}}`); a.StatusCode != http.StatusOK {
+			t.Errorf("If-Match: *: got %d %s, want 200", a.StatusCode, a.Body)
+		}
+	})
 }
 
 // TestGetSession reads a session by its listed ID, before and after it ends.
 func TestGetSession(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	p := gatewaytest.Publish(t, n.URL(), "demo", 10, fixture.CodecNamed(t, "VP8"))
-	n.CreateRoom(t, "", `{"name":"other"}`)
-	list := fixture.Decode[struct{ Items []sessionJSON }](t, n.Do(t, "GET", "/v1/rooms/demo/sessions", nil, ""))
-	if len(list.Items) != 1 {
-		t.Fatalf("got %+v", list)
-	}
-	path := "/sessions/" + list.Items[0].ID
-	n.Do(t, "PATCH", "/v1/rooms/demo", fixture.AsJSON, `{"wait":true}`) // so that the room outlasts its publisher
-	if got := fixture.Decode[sessionJSON](t, n.Do(t, "GET", "/v1/rooms/demo"+path, nil, "")); got.ID != list.Items[0].ID || got.Role != "publisher" || got.Cause != nil || got.Expires != nil {
-		t.Errorf("got %+v", got)
-	}
-	if a := n.Do(t, "GET", "/v1/rooms/other"+path, nil, ""); a.StatusCode != http.StatusNotFound {
-		t.Errorf("in another room: got %d, want 404", a.StatusCode)
-	}
-	p.Close(t)
-	testwait.Eventually(t, "the session is reported as ended", func() bool {
-		got := fixture.Decode[sessionJSON](t, n.Do(t, "GET", "/v1/rooms/demo"+path, nil, ""))
-		return got.State == "ended" && got.Cause != nil && *got.Cause == "deleted"
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		p := gatewaytest.Publish(t, n.URL(), "demo", 10, fixture.CodecNamed(t, "VP8"))
+		n.CreateRoom(t, "", `{"name":"other"}`)
+		list := fixture.Decode[struct{ Items []sessionJSON }](t, n.Do(t, "GET", "/v1/rooms/demo/sessions", nil, ""))
+		if len(list.Items) != 1 {
+			t.Fatalf("got %+v", list)
+		}
+		path := "/sessions/" + list.Items[0].ID
+		n.Do(t, "PATCH", "/v1/rooms/demo", fixture.AsJSON, `{"wait":true}`) // so that the room outlasts its publisher
+		if got := fixture.Decode[sessionJSON](t, n.Do(t, "GET", "/v1/rooms/demo"+path, nil, "")); got.ID != list.Items[0].ID || got.Role != "publisher" || got.Cause != nil || got.Expires != nil {
+			t.Errorf("got %+v", got)
+		}
+		if a := n.Do(t, "GET", "/v1/rooms/other"+path, nil, ""); a.StatusCode != http.StatusNotFound {
+			t.Errorf("in another room: got %d, want 404", a.StatusCode)
+		}
+		p.Close(t)
+		testwait.Eventually(t, "the session is reported as ended", func() bool {
+			got := fixture.Decode[sessionJSON](t, n.Do(t, "GET", "/v1/rooms/demo"+path, nil, ""))
+			return got.State == "ended" && got.Cause != nil && *got.Cause == "deleted"
+		})
 	})
 }

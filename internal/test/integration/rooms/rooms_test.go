@@ -9,53 +9,56 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
 func TestRoomLifecycle(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	resp := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"demo","wait":true,"max_viewers":7}`)
-	if resp.StatusCode != http.StatusCreated || resp.Header.Get("Location") != n.URL()+"/v1/rooms/demo" {
-		t.Fatalf("got %d, Location %q", resp.StatusCode, resp.Header.Get("Location"))
-	}
-	got := fixture.Decode[fixture.RoomJSON](t, resp)
-	if got.Name != "demo" || !got.Wait || got.Conflict != "reject" || got.MaxViewers != 7 || got.Live || got.Program != nil || got.Record != "off" {
-		t.Errorf("got %+v", got)
-	}
-	for name, path := range map[string]string{"whip": "/whip/demo", "whep": "/whep/demo", "play": "/play/demo", "publish": "/publish/demo"} {
-		if got.URLs[name] != n.URL()+path {
-			t.Errorf("the URL %s is %q", name, got.URLs[name])
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		resp := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"demo","wait":true,"max_viewers":7}`)
+		if resp.StatusCode != http.StatusCreated || resp.Header.Get("Location") != n.URL()+"/v1/rooms/demo" {
+			t.Fatalf("got %d, Location %q", resp.StatusCode, resp.Header.Get("Location"))
 		}
-	}
-	if resp := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"demo"}`); resp.StatusCode != http.StatusConflict {
-		t.Errorf("a second one: got %d, want 409", resp.StatusCode)
-	}
-	got = fixture.Decode[fixture.RoomJSON](t, n.Do(t, "PATCH", "/v1/rooms/demo", fixture.AsJSON, `{"conflict":"replace","max_publications":2,"name":"demo"}`))
-	if !got.Wait || got.Conflict != "replace" || got.MaxViewers != 7 || got.MaxPublications != 2 {
-		t.Errorf("got %+v, want only the patched fields changed", got)
-	}
-	got = fixture.Decode[fixture.RoomJSON](t, n.Do(t, "PATCH", "/v1/rooms/demo", []string{"Content-Type", "application/merge-patch+json"}, `{"wait":false}`))
-	if got.Wait || got.Conflict != "replace" {
-		t.Errorf("got %+v", got)
-	}
-	if again := fixture.Decode[fixture.RoomJSON](t, n.Do(t, "GET", "/v1/rooms/demo", nil, "")); fmt.Sprint(again) != fmt.Sprint(got) {
-		t.Errorf("GET %+v differs from PATCH %+v", again, got)
-	}
-	for _, list := range []string{"sessions", "publications"} {
-		if body := n.Do(t, "GET", "/v1/rooms/demo/"+list, nil, "").Body; body != `{"items":[],"next":null}` {
-			t.Errorf("%s: got %s", list, body)
+		got := fixture.Decode[fixture.RoomJSON](t, resp)
+		if got.Name != "demo" || !got.Wait || got.Conflict != "reject" || got.MaxViewers != 7 || got.Live || got.Program != nil || got.Record != "off" {
+			t.Errorf("got %+v", got)
 		}
-	}
-	if resp := n.Do(t, "DELETE", "/v1/rooms/demo", nil, ""); resp.StatusCode != http.StatusNoContent {
-		t.Errorf("DELETE: got %d, want 204", resp.StatusCode)
-	}
-	for _, r := range []string{"GET /v1/rooms/demo", "PATCH /v1/rooms/demo", "DELETE /v1/rooms/demo", "GET /v1/rooms/demo/sessions", "GET /v1/rooms/demo/publications"} {
-		method, path, _ := strings.Cut(r, " ")
-		if resp := n.Do(t, method, path, fixture.AsJSON, "{}"); resp.StatusCode != http.StatusNotFound {
-			t.Errorf("%s after its end: got %d, want 404", r, resp.StatusCode)
+		for name, path := range map[string]string{"whip": "/whip/demo", "whep": "/whep/demo", "play": "/play/demo", "publish": "/publish/demo"} {
+			if got.URLs[name] != n.URL()+path {
+				t.Errorf("the URL %s is %q", name, got.URLs[name])
+			}
 		}
-	}
+		if resp := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"demo"}`); resp.StatusCode != http.StatusConflict {
+			t.Errorf("a second one: got %d, want 409", resp.StatusCode)
+		}
+		got = fixture.Decode[fixture.RoomJSON](t, n.Do(t, "PATCH", "/v1/rooms/demo", fixture.AsJSON, `{"conflict":"replace","max_publications":2,"name":"demo"}`))
+		if !got.Wait || got.Conflict != "replace" || got.MaxViewers != 7 || got.MaxPublications != 2 {
+			t.Errorf("got %+v, want only the patched fields changed", got)
+		}
+		got = fixture.Decode[fixture.RoomJSON](t, n.Do(t, "PATCH", "/v1/rooms/demo", []string{"Content-Type", "application/merge-patch+json"}, `{"wait":false}`))
+		if got.Wait || got.Conflict != "replace" {
+			t.Errorf("got %+v", got)
+		}
+		if again := fixture.Decode[fixture.RoomJSON](t, n.Do(t, "GET", "/v1/rooms/demo", nil, "")); fmt.Sprint(again) != fmt.Sprint(got) {
+			t.Errorf("GET %+v differs from PATCH %+v", again, got)
+		}
+		for _, list := range []string{"sessions", "publications"} {
+			if body := n.Do(t, "GET", "/v1/rooms/demo/"+list, nil, "").Body; body != `{"items":[],"next":null}` {
+				t.Errorf("%s: got %s", list, body)
+			}
+		}
+		if resp := n.Do(t, "DELETE", "/v1/rooms/demo", nil, ""); resp.StatusCode != http.StatusNoContent {
+			t.Errorf("DELETE: got %d, want 204", resp.StatusCode)
+		}
+		for _, r := range []string{"GET /v1/rooms/demo", "PATCH /v1/rooms/demo", "DELETE /v1/rooms/demo", "GET /v1/rooms/demo/sessions", "GET /v1/rooms/demo/publications"} {
+			method, path, _ := strings.Cut(r, " ")
+			if resp := n.Do(t, method, path, fixture.AsJSON, "{}"); resp.StatusCode != http.StatusNotFound {
+				t.Errorf("%s after its end: got %d, want 404", r, resp.StatusCode)
+			}
+		}
+	})
 }
 
 func TestRoomWithoutName(t *testing.T) {

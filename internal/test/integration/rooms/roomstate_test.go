@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -132,38 +133,40 @@ func TestIdempotencyKeyConcurrent(t *testing.T) {
 // members and tokens across a restart, and that a deleted room stays deleted.
 func TestRoomsSurviveRestart(t *testing.T) {
 	t.Parallel()
-	data := t.TempDir()
-	keep := func(c *gateway.Config) { c.Data = data }
-	n := fixture.Start(t, keep, fixture.WithTokens(t))
-	const admin = "all-admin-key"
-	n.CreateRoom(t, admin, `{"name":"demo","password":"correct horse","members":["anna"],"wait":true,"conflict":"replace","max_viewers":3,"max_publications":2,"history":7,"program":"cam","locked":true}`)
-	n.CreateRoom(t, admin, `{"name":"gone"}`)
-	n.Do(t, "DELETE", "/v1/rooms/gone", fixture.JSONHeaders(admin), "")
-	n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders(admin), `{"locked":false}`)
-	before := n.Do(t, "GET", "/v1/rooms/demo", fixture.JSONHeaders(admin), "")
-	token := n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	sim.Run(t, func(t *testing.T) {
+		data := t.TempDir()
+		keep := func(c *gateway.Config) { c.Data = data }
+		n := fixture.Start(t, keep, fixture.WithTokens(t))
+		const admin = "all-admin-key"
+		n.CreateRoom(t, admin, `{"name":"demo","password":"correct horse","members":["anna"],"wait":true,"conflict":"replace","max_viewers":3,"max_publications":2,"history":7,"program":"cam","locked":true}`)
+		n.CreateRoom(t, admin, `{"name":"gone"}`)
+		n.Do(t, "DELETE", "/v1/rooms/gone", fixture.JSONHeaders(admin), "")
+		n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders(admin), `{"locked":false}`)
+		before := n.Do(t, "GET", "/v1/rooms/demo", fixture.JSONHeaders(admin), "")
+		token := n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
 
-	n = fixture.Start(t, keep, fixture.WithTokens(t))
-	after := n.Do(t, "GET", "/v1/rooms/demo", fixture.JSONHeaders(admin), "")
-	strip := func(body string) string { head, _, _ := strings.Cut(body, `"urls"`); return head } // the port differs
-	if strip(before.Body) != strip(after.Body) {
-		t.Errorf("got %s, want %s", after.Body, before.Body)
-	}
-	info, err := n.Rooms().Info("demo")
-	if s := info.Settings; err != nil || !s.Wait || !s.Replace || s.MaxViewers != 3 || s.MaxPublications != 2 || s.Program != "cam" {
-		t.Errorf("the SFU has the settings %+v, %v", s, err)
-	}
-	n.Join(t, "demo", "", `{"identity":"anna"}`)
-	n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`)
-	if p := n.ProbeOffer(t, "/whip/demo/bob", token); p != fixture.EmptyOfferProblem {
-		t.Errorf("a token from before the restart: got %s", p)
-	}
-	if a := n.Do(t, "GET", "/v1/rooms/gone", fixture.JSONHeaders(admin), ""); a.StatusCode != http.StatusNotFound {
-		t.Errorf("a room that was deleted: got %d, want 404", a.StatusCode)
-	}
+		n = fixture.Start(t, keep, fixture.WithTokens(t))
+		after := n.Do(t, "GET", "/v1/rooms/demo", fixture.JSONHeaders(admin), "")
+		strip := func(body string) string { head, _, _ := strings.Cut(body, `"urls"`); return head } // the port differs
+		if strip(before.Body) != strip(after.Body) {
+			t.Errorf("got %s, want %s", after.Body, before.Body)
+		}
+		info, err := n.Rooms().Info("demo")
+		if s := info.Settings; err != nil || !s.Wait || !s.Replace || s.MaxViewers != 3 || s.MaxPublications != 2 || s.Program != "cam" {
+			t.Errorf("the SFU has the settings %+v, %v", s, err)
+		}
+		n.Join(t, "demo", "", `{"identity":"anna"}`)
+		n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`)
+		if p := n.ProbeOffer(t, "/whip/demo/bob", token); p != fixture.EmptyOfferProblem {
+			t.Errorf("a token from before the restart: got %s", p)
+		}
+		if a := n.Do(t, "GET", "/v1/rooms/gone", fixture.JSONHeaders(admin), ""); a.StatusCode != http.StatusNotFound {
+			t.Errorf("a room that was deleted: got %d, want 404", a.StatusCode)
+		}
+	})
 }
 
 // TestRoomRaces runs conflicting requests on one room concurrently. Every response must
@@ -279,21 +282,23 @@ func TestDeleteWhilePublishing(t *testing.T) {
 // publisher once it has been patched.
 func TestPatchStoresImplicitRoom(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t)
-	p := gatewaytest.Publish(t, n.URL(), "demo", 10, fixture.CodecNamed(t, "VP8"))
-	testwait.Eventually(t, "the room is live", func() bool {
-		return fixture.Decode[fixture.RoomJSON](t, n.Do(t, "GET", "/v1/rooms/demo", nil, "")).Live
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t)
+		p := gatewaytest.Publish(t, n.URL(), "demo", 10, fixture.CodecNamed(t, "VP8"))
+		testwait.Eventually(t, "the room is live", func() bool {
+			return fixture.Decode[fixture.RoomJSON](t, n.Do(t, "GET", "/v1/rooms/demo", nil, "")).Live
+		})
+		if a := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"demo"}`); a.StatusCode != http.StatusConflict {
+			t.Errorf("POST for a room with a publisher: got %d, want 409", a.StatusCode)
+		}
+		shown := n.Do(t, "GET", "/v1/rooms/demo", nil, "") // If-Match compares only the settings
+		a := n.Do(t, "PATCH", "/v1/rooms/demo", append([]string{"If-Match", shown.Header.Get("ETag")}, fixture.AsJSON...), `{"max_viewers":3}`)
+		if got := fixture.Decode[fixture.RoomJSON](t, a); a.StatusCode != http.StatusOK || got.MaxViewers != 3 || got.Publications != 1 {
+			t.Errorf("got %d %s", a.StatusCode, a.Body)
+		}
+		p.Close(t)
+		if a := n.Do(t, "GET", "/v1/rooms/demo", nil, ""); a.StatusCode != http.StatusOK {
+			t.Errorf("after its publisher left: got %d", a.StatusCode)
+		}
 	})
-	if a := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"demo"}`); a.StatusCode != http.StatusConflict {
-		t.Errorf("POST for a room with a publisher: got %d, want 409", a.StatusCode)
-	}
-	shown := n.Do(t, "GET", "/v1/rooms/demo", nil, "") // If-Match compares only the settings
-	a := n.Do(t, "PATCH", "/v1/rooms/demo", append([]string{"If-Match", shown.Header.Get("ETag")}, fixture.AsJSON...), `{"max_viewers":3}`)
-	if got := fixture.Decode[fixture.RoomJSON](t, a); a.StatusCode != http.StatusOK || got.MaxViewers != 3 || got.Publications != 1 {
-		t.Errorf("got %d %s", a.StatusCode, a.Body)
-	}
-	p.Close(t)
-	if a := n.Do(t, "GET", "/v1/rooms/demo", nil, ""); a.StatusCode != http.StatusOK {
-		t.Errorf("after its publisher left: got %d", a.StatusCode)
-	}
 }
