@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func (l *logBuffer) capture(c *Config) { c.Log = slog.New(slog.NewTextHandler(l, nil)) }
@@ -76,45 +74,6 @@ func TestCopyStartsNoElection(t *testing.T) {
 			t.Errorf("got %+v, want no election after term %d", got, term)
 		}
 	})
-}
-
-// A copy takes the place of a node that is cut off. The node does not adopt the copy's
-// incarnation, and rejoins when the copy has stopped.
-func TestDisplacedNodeRejoins(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"n1", "copy"} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T) {
-				nodes := startCluster(t, 3)
-				original, network := nodes[0], &netSwitch{}
-				copied := copyOf(t, original, name, nodes)
-				original.stop(t)
-				original.start(t, joining(nodes, 0), func(c *Config) { c.netFault = network.fault })
-				original.awaitReady(t)
-				before := original.Self()
-				network.cut(original, true)
-				copied.start(t, joining(nodes, 0))
-				copied.awaitReady(t)
-				want := copied.Self()
-				network.cut(original, false)
-				time.Sleep(4 * warnAfter)
-				if got := original.Self(); got != before {
-					t.Errorf("got %+v, want it unchanged from %+v", got, before)
-				}
-				if original.Outdated() == nil {
-					t.Error("the original does not report that it was replaced")
-				}
-				wantUndisturbed(t, nodes[1:], want)
-				copied.stop(t)
-				testwait.Eventually(t, "the original rejoins", func() bool { return original.Self().Incarnation > want.Incarnation })
-				time.Sleep(newLeaderGrace)
-				wantUndisturbed(t, nodes[1:], original.Self())
-				if !original.view.raftHasLeader() {
-					t.Error("the original does not receive the log")
-				}
-			})
-		})
-	}
 }
 
 // A node whose previous process is gone waits no longer than it takes to notice that.

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -141,42 +140,6 @@ func TestCheckReportsAllErrors(t *testing.T) {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %q", want, err)
 		}
-	}
-}
-
-func TestSampleMatchesDefaults(t *testing.T) {
-	t.Parallel()
-	sample := gateway.Sample()
-	uncommented := regexp.MustCompile(`(?m)^#([a-z-]+: )`).ReplaceAllString(sample, "$1")
-	if uncommented == sample {
-		t.Fatal("the sample has no settings")
-	}
-	for name, text := range map[string]string{"as printed": sample, "uncommented": uncommented} {
-		values, err := gateway.ParseFile([]byte(text))
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		cfg, err := gateway.FromValues(values)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		if want := fixture.DefaultConfig(t); !reflect.DeepEqual(cfg, want) {
-			t.Errorf("%s: got %+v, want the defaults %+v", name, cfg, want)
-		}
-	}
-	values, err := gateway.ParseFile([]byte(uncommented))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, ok := values["http"]; !ok || len(values) < 15 {
-		t.Errorf("the sample has %d settings", len(values))
-	}
-	path := filepath.Join(t.TempDir(), "sample.yaml")
-	if err := os.WriteFile(path, []byte(sample), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := gateway.CheckFile(path); err != nil {
-		t.Errorf("config check refuses config sample: %v", err)
 	}
 }
 

@@ -25,7 +25,8 @@ TOOLS := ./internal/test/% ./internal/cli ./bench ./bench/% ./conformance ./conf
 # Their tests with the tag e2e are bound by the CPU, so they run apart from those in real time.
 SIMULATED := ./internal/test/integration/% ./internal/test/simulation ./internal/test/fidelity ./internal/test/accidents ./cluster ./egress/adapt
 # Their tests with the tag e2e are in other processes, where the race detector sees nothing.
-EXTERNAL := ./internal/test/e2e/% ./internal/test/doctest ./internal/test/greedy ./internal/test/platforms ./conformance/mutant ./scripts/%
+EXTERNAL := ./internal/test/e2e/% ./internal/test/doctest ./internal/test/greedy ./internal/test/platforms ./conformance/mutant \
+	./deploy ./deploy/% ./recording ./scripts/% ./web
 SIZED = $(call packages_with,testwait\.Size)
 # They have tests with the tag long that need no e2e.
 LONG_ONLY = $(call packages_with,^//go:build long)
@@ -41,7 +42,7 @@ RACE := -race -gcflags=golang.org/x/crypto/argon2=-race=false -cpu=1 -parallel=4
 # At the full size, a thousand handshakes leave no CPU time for a second package.
 RACE_SIZE = $(if $(SLUICE_LONG),-p=1 -timeout=60m,-timeout=15m)
 RACE_PKG = $(filter-out $(TOOLS),$(filter $(if $(SLUICE_LONG),$(SIZED),%),$(UNTAGGED)))
-LATE_RACE_PKG = $(filter-out $(EXTERNAL),$(filter $(TOOLS) $(SIMULATED) $(LONG_ONLY),$(PACKAGES)))
+LATE_RACE_PKG = $(filter-out $(EXTERNAL),$(filter $(TOOLS) $(LONG_ONLY) $(call packages_with,^//go:build e2e),$(PACKAGES)))
 CHECKS := lint
 
 stage.lint = make $(CHECKS)
@@ -99,7 +100,7 @@ test-sim: ## the other simulations and integration tests
 test-e2e: ## real clients, commands and floods
 long-e2e: ## tests with the tag long, including the packages and the chart
 long-control: ## tests that compare with a control, alone
-long-race: ## the race detector for whole nodes and tools
+long-race: ## the race detector for whole nodes, tools and slow tests
 release-full: ## tests of make test at their full sizes, with new seeds
 soak: ## tests that run for many minutes
 test-platforms: ## the Windows and arm64 builds, WebKit and Caddy

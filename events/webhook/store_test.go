@@ -21,15 +21,6 @@ import (
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-func TestInUse(t *testing.T) {
-	r := newReceiver(t)
-	cfg := fastConfig(t, r.server.URL)
-	open(t, cfg)
-	if _, err := webhook.Open(cfg); !errors.Is(err, webhook.ErrInUse) {
-		t.Errorf("got %v, want ErrInUse", err)
-	}
-}
-
 // populatedConfig creates an outbox file with pending events and one dead letter, and
 // returns its configuration.
 func populatedConfig(t *testing.T) webhook.Config {

@@ -67,3 +67,38 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 		})
 	}
 }
+
+// TestDoctorSettingSources checks that doctor reads the same flags, variables and file
+// as serve, and reads the token as the other commands do.
+func TestDoctorSettingSources(t *testing.T) {
+	n := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = tokenFile(t) })
+	token := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(token, []byte("any-room1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if status, r := runDoctorJSON(t, n.URL(), "--token-file", token); status != 0 || r.Partial {
+		t.Errorf("--token-file: got %d, %+v", status, r)
+	}
+	t.Setenv("SLUICE_TOKEN", "any-room1")
+	if status, r := runDoctorJSON(t, n.URL()); status != 0 || r.Partial {
+		t.Errorf("SLUICE_TOKEN: got %d, %+v", status, r)
+	}
+	t.Setenv("SLUICE_DATA", t.TempDir())
+	t.Setenv("SLUICE_ADMIN", "off")
+	t.Setenv("SLUICE_TURN", "off")
+	t.Setenv("SLUICE_RTMP", "off")
+	status, r := runDoctorJSON(t, "--config", configFile(t, "http: "+strings.TrimPrefix(n.LocalURL(), "http://")+"\nmedia: "+n.MediaAddr().String()+"\n"))
+	if status != 0 || len(r.Results) == 0 {
+		t.Fatalf("running node: got %d, %+v", status, r)
+	}
+	for _, c := range r.Results {
+		if c.ID == "port" && (strings.Contains(c.Target, "admin") || !strings.Contains(c.Seen, "a node is running here")) {
+			t.Errorf("got %+v", c)
+		}
+	}
+	for _, args := range [][]string{{"--config", configFile(t, "nonsense: 1\n")}, {"ftp://media.example"}, {"--room", "demo"}, {n.URL(), "--token-file", token + "x"}} {
+		if status, _ := runDoctorJSON(t, args...); status != statusNotRun {
+			t.Errorf("%q: exit status %d, want %d", args, status, statusNotRun)
+		}
+	}
+}

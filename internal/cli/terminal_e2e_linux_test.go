@@ -37,3 +37,8 @@ func TestErasureOnATerminal(t *testing.T) {
 	term := startOnTerminal(t, mainProcess(t, "rooms", "delete", "show", "--url", startStoredShow(t)), 120)
 	term.until(`to erase about .*\s+Press Ctrl-C.*\s+room show was deleted`)
 }
+
+func TestBashCompletion(t *testing.T) {
+	t.Parallel()
+	checkCompletion(t, "source <(sluice completion bash)", "bash", "--norc", "--noprofile", "-i")
+}

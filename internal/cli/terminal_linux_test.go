@@ -195,8 +195,3 @@ func checkCompletion(t *testing.T, setup string, shell ...string) {
 		}
 	}
 }
-
-func TestBashCompletion(t *testing.T) {
-	t.Parallel()
-	checkCompletion(t, "source <(sluice completion bash)", "bash", "--norc", "--noprofile", "-i")
-}

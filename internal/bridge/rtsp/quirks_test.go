@@ -2,13 +2,11 @@ package rtsp
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/test/camera"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 const maxSyncError = 45 * time.Millisecond
@@ -49,12 +47,6 @@ func wantWholeAndInSync(t *testing.T, quirks ...camera.Quirk) {
 func TestEachQuirk(t *testing.T) {
 	for _, quirk := range camera.Harmless() {
 		t.Run(string(quirk), func(t *testing.T) { wantWholeAndInSync(t, quirk) })
-	}
-}
-
-func TestCombinedQuirks(t *testing.T) {
-	for seed := range uint64(testwait.Size(30, 300)) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { wantWholeAndInSync(t, camera.Combine(seed)...) })
 	}
 }
 

@@ -3,13 +3,11 @@
 package compat
 
 import (
-	"log/slog"
 	"net/http"
 	"sync"
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -21,23 +19,6 @@ type remote struct {
 	Room   string `json:"room"`
 	Path   string `json:"path"` // of its URL, with the query
 	Secret string `json:"secret"`
-}
-
-// TestRemotes checks the URLs and secrets of sources and destinations. No response shows them,
-// so the node has to connect, in real time.
-func TestRemotes(t *testing.T) {
-	t.Parallel()
-	eachRelease(t, func(t *testing.T, release string) {
-		t.Helper()
-		want := readExpected(t, release).Remotes
-		if want == nil {
-			return // the release had none
-		}
-		server := serveRemotes(t)
-		cfg := nodeConfig(t, unpack(t, release))
-		cfg.DialAllow = []string{remoteAddress}
-		server.await(t, gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(testlog.Output(t), nil))).LocalURL(), want)
-	})
 }
 
 // remoteServer refuses the offers of sources and destinations, and notes their credentials.

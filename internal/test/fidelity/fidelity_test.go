@@ -18,12 +18,15 @@ import (
 )
 
 var (
-	seedList = flag.String("seeds", "0,2,5,7,11,18,21,31,362,414,487"+testwait.Size("", ",+500"), "the seeds, such as 0-99,417, or +500 for new ones")
+	seedList = flag.String("seeds", "0,5"+testwait.Size("", ",+500"), "the seeds, such as 0-99,417, or +500 for new ones")
 	showLogs = flag.Bool("logs", false, "print the nodes' logs, the playlists and the recordings' manifests")
 )
 
-func TestFidelity(t *testing.T) {
-	for _, seed := range sim.ParseSeeds(t, *seedList) {
+func TestFidelity(t *testing.T) { runSeeds(t, *seedList) }
+
+func runSeeds(t *testing.T, list string) {
+	t.Helper()
+	for _, seed := range sim.ParseSeeds(t, list) {
 		t.Run(fmt.Sprint("seed", seed), scenarioOf(seed).test)
 	}
 }

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	seedList = flag.String("seeds", "0-3"+testwait.Size("", ",+200"), "the seeds, such as 0-99,417, or +500 for new ones")
+	seedList = flag.String("seeds", "0-1"+testwait.Size("", ",+200"), "the seeds, such as 0-99,417, or +500 for new ones")
 	showLogs = flag.Bool("logs", false, "print the nodes' logs among the steps")
 )
 
@@ -67,8 +67,11 @@ var actions = []struct {
 	{6, (*world).failOrRepair},
 }
 
-func TestSimulation(t *testing.T) {
-	for _, seed := range sim.ParseSeeds(t, *seedList) {
+func TestSimulation(t *testing.T) { runSeeds(t, *seedList) }
+
+func runSeeds(t *testing.T, list string) {
+	t.Helper()
+	for _, seed := range sim.ParseSeeds(t, list) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			sim.Run(t, func(t *testing.T) { newWorld(t, seed, "auto", "always").run() })

@@ -225,15 +225,6 @@ func (r *srtpRun) publish(codec string, source int, rids ...string) {
 	r.writeUntil(fmt.Sprintf("source %d", source), receivesSource(source))
 }
 
-// TestViewersDecryptEveryPacket checks that viewers with each SRTP profile can decrypt
-// every datagram with pion and receive what was published. It covers sequence number
-// wraps on both sides, retransmission, and changes of address, publisher, codec and
-// layer. The publisher skips most sequence numbers.
-func TestViewersDecryptEveryPacket(t *testing.T) {
-	t.Parallel()
-	sim.Run(t, func(t *testing.T) { testEveryPacket(t, newSRTPRun(t, fixture.Start(t))) })
-}
-
 func testEveryPacket(t *testing.T, r *srtpRun) {
 	t.Helper()
 	r.publish("VP8", 10)

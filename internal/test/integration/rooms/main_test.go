@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package rooms_test tests changes of rooms and publications, also concurrent ones.
 package rooms_test
 

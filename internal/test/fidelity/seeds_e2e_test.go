@@ -1,0 +1,7 @@
+//go:build e2e
+
+package fidelity
+
+import "testing"
+
+func TestMoreSeeds(t *testing.T) { runSeeds(t, "2,7,11,18,21,31,362,414,487") }
