@@ -1,3 +1,5 @@
+//go:build e2e
+
 package adapt_test
 
 import (
@@ -119,6 +121,14 @@ func forSeeds(t *testing.T, test func(*testing.T, uint64)) {
 	t.Parallel()
 	for seed := range uint64(testwait.Size(1, 12)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { test(t, seed) })
+	}
+}
+
+func TestBudgetKeepsTheSpeakerHigh(t *testing.T) {
+	forSeeds(t, changeSpeakerOnNarrowLink)
+	// With these seeds, the change of speaker causes a step down soon after a step up.
+	for _, seed := range []uint64{36, 71} {
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { changeSpeakerOnNarrowLink(t, seed) })
 	}
 }
 

@@ -1,4 +1,4 @@
-//go:build long && !race
+//go:build e2e && long && !race
 
 package adapt_test
 

@@ -3,8 +3,10 @@
 package doctor_test
 
 import (
+	"crypto/x509"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,4 +109,44 @@ func TestOnlyTURNWorks(t *testing.T) {
 	r := visit(t, doctor.Target{URL: n.URL()})
 	expect(t, r, "udp", doctor.Fault, "127.0.0.1:8189: no response", "ufw allow 8189/udp")
 	expect(t, r, "media", doctor.OK, "over a relay", "")
+}
+
+// TestSessionsUnderAnotherName checks the certificate of the session URL, which clients
+// verify although doctor's HTTP client does not.
+func TestSessionsUnderAnotherName(t *testing.T) {
+	t.Parallel()
+	cert, key := newAuthority(t).issue(t, "localhost", func(c *x509.Certificate) { c.IPAddresses = nil })
+	n := gatewaytest.Start(t, func(c *gateway.Config) { c.TLSCert, c.TLSKey = cert, key })
+	address := strings.Replace(n.LocalURL(), "127.0.0.1", "localhost", 1)
+	expect(t, visit(t, doctor.Target{URL: address}), "end", doctor.Fault, "the certificate at 127.0.0.1 is for localhost", "--url")
+	expect(t, visit(t, doctor.Target{URL: address, Insecure: true}), "end", doctor.OK, "", "")
+	expect(t, visit(t, doctor.Target{URL: n.LocalURL()}), "certificate", doctor.Fault, "is for localhost, not for 127.0.0.1", "use a URL with a name")
+}
+
+// TestPendingACMECertificate checks a running node whose CA is unreachable.
+func TestPendingACMECertificate(t *testing.T) {
+	t.Parallel()
+	var cfg gateway.Config
+	n := gatewaytest.Start(t, func(c *gateway.Config) {
+		c.ACMEDomains, c.ACMEDirectory = []string{"media.example.org"}, "https://"+testenv.FreeAddress(t)+"/directory"
+		cfg = *c
+	})
+	r := visit(t, doctor.Target{URL: n.LocalURL()})
+	expect(t, r, "certificate", doctor.Fault, "no certificate for 127.0.0.1", "certificate not received")
+	cfg.HTTP = strings.TrimPrefix(n.LocalURL(), "https://")
+	expect(t, doctor.Examine(t.Context(), cfg.Examined(t.Context())), "port", doctor.OK, "a node is running here", "")
+}
+
+// TestNarrowLink uses a small MTU, so that connectivity checks pass but video packets
+// would not.
+func TestNarrowLink(t *testing.T) {
+	if os.Getenv(narrowEnv) == "" {
+		t.Parallel()
+		runIsolated(t, "ip link set lo mtu 1100;", narrowEnv+"=1", "-test.run=^TestNarrowLink$")
+		return
+	}
+	n := gatewaytest.Start(t)
+	r := visit(t, doctor.Target{URL: n.URL()})
+	expect(t, r, "mtu", doctor.Fault, "datagrams of 1000 bytes arrive, but none of 1200", "ip link set dev NAME mtu 1280")
+	expectOnly(t, r, "mtu")
 }

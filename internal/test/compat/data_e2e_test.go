@@ -3,10 +3,16 @@
 package compat
 
 import (
+	"bytes"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -23,5 +29,19 @@ func TestMutes(t *testing.T) {
 			muted := object{"muted": object{"audio": true, "video": false}}
 			replay(t, base, []exchange{{room, request{"GET", "/v1/rooms/" + room + "/publications/main", adminKey, ""}, http.StatusOK, muted}})
 		}
+	})
+}
+
+func TestBackup(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, release string) {
+		t.Helper()
+		dir, want := unpack(t, release), readExpected(t, release)
+		data := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(time.Until(want.Time))
+			must(t, cluster.Restore(filepath.Join(data, "registry"), bytes.NewReader(readFile(t, dir, "backup.db"))))
+		})
+		replay(t, startAt(t, want.Time, dir, func(c *gateway.Config) { c.Data = data }), want.Registry)
 	})
 }

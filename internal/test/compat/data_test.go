@@ -4,7 +4,6 @@ package compat
 
 import (
 	"archive/zip"
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -21,7 +20,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
@@ -109,20 +107,6 @@ func publish(t *testing.T, base, room string, video, audio *recordingtest.Clip) 
 		var view struct{ Live bool }
 		_, body := request{"GET", "/v1/rooms/" + room, adminKey, ""}.send(t, base)
 		return json.Unmarshal(body, &view) == nil && view.Live
-	})
-}
-
-func TestBackup(t *testing.T) {
-	t.Parallel()
-	eachRelease(t, func(t *testing.T, release string) {
-		t.Helper()
-		dir, want := unpack(t, release), readExpected(t, release)
-		data := t.TempDir()
-		synctest.Test(t, func(t *testing.T) {
-			time.Sleep(time.Until(want.Time))
-			must(t, cluster.Restore(filepath.Join(data, "registry"), bytes.NewReader(readFile(t, dir, "backup.db"))))
-		})
-		replay(t, startAt(t, want.Time, dir, func(c *gateway.Config) { c.Data = data }), want.Registry)
 	})
 }
 

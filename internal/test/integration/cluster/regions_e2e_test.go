@@ -11,6 +11,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -58,5 +59,24 @@ func TestOverflowPrefersTheRegion(t *testing.T) {
 				return fixture.ServingNode(resp.Header.Get("Location")) == "n1"
 			})
 		}
+	})
+}
+
+// Another region learns of a drain late, and still sends viewers to the draining node.
+func TestDrainingNodeKeepsViewersInItsRegion(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 3, fixture.InRegions("eu", "us", "us"), withURLs)
+		fixture.AwaitRegionLoads(t, nodes, "")
+		gatewaytest.Publish(t, nodes[0].URL(), "room", 30, fixture.CodecNamed(t, "VP8"))
+		fixture.AwaitRegionRoom(t, nodes)
+		watch := fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly)
+		to := waitRedirect(t, nodes[0], "/whep/room?region=us", "", watch)
+		draining, other := nodes[1], nodes[2]
+		if to.Host == "n3.example" {
+			draining, other = other, draining
+		}
+		draining.Drain(time.Minute)
+		fixture.WantServedBy(t, draining, to.RequestURI(), "", other.Name())
 	})
 }

@@ -140,25 +140,6 @@ func TestMovedViewerKeepsItsLayerAndRegion(t *testing.T) {
 	})
 }
 
-// Another region learns of a drain late, and still sends viewers to the draining node.
-func TestDrainingNodeKeepsViewersInItsRegion(t *testing.T) {
-	t.Parallel()
-	sim.Run(t, func(t *testing.T) {
-		nodes := fixture.StartNodes(t, 3, fixture.InRegions("eu", "us", "us"), withURLs)
-		fixture.AwaitRegionLoads(t, nodes, "")
-		gatewaytest.Publish(t, nodes[0].URL(), "room", 30, fixture.CodecNamed(t, "VP8"))
-		fixture.AwaitRegionRoom(t, nodes)
-		watch := fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly)
-		to := waitRedirect(t, nodes[0], "/whep/room?region=us", "", watch)
-		draining, other := nodes[1], nodes[2]
-		if to.Host == "n3.example" {
-			draining, other = other, draining
-		}
-		draining.Drain(time.Minute)
-		fixture.WantServedBy(t, draining, to.RequestURI(), "", other.Name())
-	})
-}
-
 func TestRegionSettings(t *testing.T) {
 	t.Parallel()
 	cfg := fixture.LoopbackConfig(t)

@@ -1,0 +1,61 @@
+//go:build e2e
+
+package cluster_test
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+)
+
+// The primary encoder dies without closing its session, and is started again. One viewer is on
+// the room's owner, and one on an edge.
+func TestBackupTakesOverAndYields(t *testing.T) {
+	t.Parallel()
+	const keyframeWait = time.Second
+	sim.Run(t, func(t *testing.T) {
+		nodes, vp8 := fixture.StartNodes(t, 2, fixture.WithRelayAlways), fixture.CodecNamed(t, "VP8")
+		if resp := nodes[0].Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"room","backup":"spare"}`); resp.StatusCode != http.StatusCreated {
+			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
+		}
+		var killed atomic.Bool
+		primary, spare := vp8, vp8
+		primary.Frame = func(n int, key bool) []byte {
+			if killed.Load() {
+				<-t.Context().Done()
+			}
+			return vp8.Frame(n, key)
+		}
+		spare.Frame = func(n int, key bool) []byte { return vp8.Frame(sourceSpacing+n, key) }
+		gatewaytest.Publish(t, nodes[0].URL(), "room", keyframeInterval, primary)
+		fixture.AwaitRegionRoom(t, nodes)
+		gatewaytest.Publish(t, nodes[0].URL(), "room/spare", keyframeInterval, spare)
+		var viewers []*gatewaytest.Viewer
+		for _, n := range nodes {
+			v, last := gatewaytest.View(t, n.URL(), "room", vp8), -1
+			fixture.FollowFrames(t, v, &last, 1)
+			viewers = append(viewers, v)
+		}
+		wantSource := func(source int, earliest, latest time.Duration) {
+			t.Helper()
+			start := time.Now()
+			for i, v := range viewers {
+				at, _ := awaitSource(t, v, source)
+				if took := at.Sub(start); took < earliest || took > latest {
+					t.Errorf("the viewer on %s got source %d after %v, want %v to %v", nodes[i].Name(), source, took, earliest, latest)
+				}
+			}
+		}
+		killed.Store(true)
+		killedAt := time.Now()
+		wantSource(1, 0, 1500*time.Millisecond+keyframeWait)
+		time.Sleep(time.Until(killedAt.Add(2500 * time.Millisecond))) // until the silent session may be replaced
+		gatewaytest.Publish(t, nodes[0].URL(), "room", keyframeInterval, vp8)
+		wantSource(0, 10*time.Second, 15*time.Second)
+	})
+}
