@@ -1,3 +1,5 @@
+//go:build e2e
+
 package access
 
 import (
@@ -6,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -205,5 +208,22 @@ func (m *model) verify() {
 	}
 	for _, s := range m.sessions {
 		m.expect("end of the session of "+s.of.id, s.ended, m.revoked(s.of))
+	}
+}
+
+func TestAccessFollowsTheModel(t *testing.T) {
+	f := newFixture(t)
+	for seed := range uint64(40) {
+		m := &model{f: f, random: rand.New(rand.NewPCG(seed, 1)), invites: map[string]string{}, banned: map[string]bool{}}
+		m.room = cluster.Room{
+			Name: fmt.Sprint("seed-", seed), PasswordHash: "first", Members: []string{"ann"},
+			Guests: []string{"publish", "subscribe"}, MemberProof: pick(m, ProofName, ProofToken),
+		}
+		must(f.registry.CreateRoom(t.Context(), cluster.Request{}, m.room))
+		m.newJWT("ann")
+		for range 50 {
+			m.step()
+			m.verify()
+		}
 	}
 }

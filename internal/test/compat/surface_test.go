@@ -1,4 +1,4 @@
-//go:build linux
+//go:build e2e && linux
 
 package compat
 
@@ -14,6 +14,20 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
+
+func TestSurface(t *testing.T) {
+	t.Parallel()
+	root := gatewaytest.Root(t)
+	current := surface(t, root, build(t, root))
+	eachRelease(t, func(t *testing.T, dir string) {
+		t.Helper()
+		for line := range strings.SplitSeq(strings.TrimSpace(string(readFile(t, dir, "surface.txt"))), "\n") {
+			if !slices.Contains(current, line) {
+				t.Errorf("removed or changed: %s", line)
+			}
+		}
+	})
+}
 
 // build compiles the program in root, together with testdata/flags.go, and returns its path.
 func build(t *testing.T, root string) string {
