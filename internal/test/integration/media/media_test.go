@@ -2,8 +2,13 @@ package media_test
 
 import (
 	"bytes"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
@@ -81,13 +86,19 @@ func TestICERestartDuringPlayback(t *testing.T) {
 		last := expectFrames(t, v, p, "VP8", 30)
 		for _, side := range []struct {
 			name    string
+			pc      *webrtc.PeerConnection
 			restart func() error
 		}{
-			{"publisher", func() error { return p.Session.Restart(t.Context()) }},
-			{"viewer", func() error { return v.Session.Restart(t.Context()) }},
+			{"publisher", p.PC, func() error { return p.Session.Restart(t.Context()) }},
+			{"viewer", v.PC, func() error { return v.Session.Restart(t.Context()) }},
 		} {
+			before := side.pc.RemoteDescription().SDP
 			if err := side.restart(); err != nil {
 				t.Fatalf("%s: %v", side.name, err)
+			}
+			credentials := regexp.MustCompile(`a=ice-(ufrag|pwd):\S+`).FindAllString(side.pc.RemoteDescription().SDP, -1)
+			if len(credentials) < 2 || slices.ContainsFunc(credentials, func(line string) bool { return strings.Contains(before, line) }) {
+				t.Errorf("%s: got the node's credentials %q, want new ones", side.name, credentials)
 			}
 			longest := time.Duration(0)
 			for range 60 {
