@@ -88,6 +88,7 @@ var mayImport = map[string][]string{
 	"cluster/link":                {"golang.org/x/sys"},
 	"conformance":                 {"whip", "whep", "github.com/pion"},
 	"conformance/mutant":          {"github.com/pion"},
+	"deploy":                      {},
 	"egress":                      {"egress/adapt", "github.com/pion", "golang.org/x/sys"},
 	"egress/adapt":                {},
 	"events":                      {"github.com/coder/websocket", "golang.org/x/time"},

@@ -1,8 +1,5 @@
 //go:build e2e
 
-// Package deploy_test tests the deployment files: the image, the Compose file, the Helm
-// chart and the systemd unit. Tests that need a tool from scripts/deps have the build
-// tag e2e.
 package deploy_test
 
 import (

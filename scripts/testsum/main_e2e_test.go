@@ -110,7 +110,7 @@ func TestRun(t *testing.T) {
 		},
 		{
 			name: "a prefix, -run and -skip all narrow a tag",
-			test: header,
+			test: header + `func TestBut(t *testing.T) { t.Fail() }`,
 			operands: []string{
 				"prefix: go test -vet=off -tags=extra,second -only-tag=extra -only-prefix=TestB ./...",
 				"run: go test -vet=off -tags=extra,second -only-tag=extra -only-prefix=TestB -run=Tagged ./...",
