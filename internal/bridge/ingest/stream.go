@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -59,6 +60,9 @@ type stream struct {
 	account *memory.Account // of the connection; nil until the encoder is authorized
 	node    string          // of current
 	kicked  bool
+
+	// writing is held for all of write, before mu. SRT's tracks have a goroutine each, and both must pause for relayDrain.
+	writing chanlock.Mutex
 
 	mu       sync.Mutex // guards the fields below; only run's goroutine changes the sinks
 	current  sink       // nil while the stream resumes
@@ -143,6 +147,8 @@ func (st *stream) switchesAt(f bridge.Frame) bool {
 // write reports whether anything may still refer to the frame's data. A session on this node copies
 // H264, whereas a forwarder and a converter queue their frames.
 func (st *stream) write(ctx context.Context, f bridge.Frame) (kept bool) {
+	st.writing.Lock()
+	defer st.writing.Unlock()
 	if st.switchesAt(f) {
 		_ = retry.Sleep(ctx, relayDrain) // a stream that ends need not wait
 	}
