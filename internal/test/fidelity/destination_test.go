@@ -15,9 +15,8 @@ const platformAddress, destinationPath = "127.0.0.1:1940", roomPath + "/destinat
 
 // platform is the RTMP server of the destination.
 type platform struct {
-	causes []string // that the destination has shown
-
 	mu          sync.Mutex // guards the fields below
+	causes      []string   // that the destination has shown
 	connections int
 	samples     []sample
 }
@@ -49,10 +48,16 @@ func (p *platform) receive(e bridge.Encoder) {
 func (w *world) collectCauses(end time.Time) {
 	for time.Until(end) > time.Second {
 		time.Sleep(time.Second)
-		var status struct{ Cause string }
-		w.last.Get(w.t, destinationPath, &status)
-		w.platform.causes = append(w.platform.causes, status.Cause)
+		w.noteCause()
 	}
+}
+
+func (w *world) noteCause() {
+	var status struct{ Cause string }
+	w.last.Get(w.t, destinationPath, &status)
+	w.platform.mu.Lock()
+	defer w.platform.mu.Unlock()
+	w.platform.causes = append(w.platform.causes, status.Cause)
 }
 
 func (w *world) destination() output {

@@ -151,6 +151,7 @@ func (w *world) operate(start time.Time) {
 		time.Sleep(w.lasts)
 		w.request("PATCH", roomPath+"/publications/main", fmt.Sprintf(`{"muted":{"%v":false}}`, w.track))
 	case move:
+		w.noteCause() // the next owner's connection may not have it
 		before := w.last.OwnerOf("demo")
 		w.request("POST", "/v1/nodes/self/drain", `{"deadline":"2m"}`)
 		time.Sleep(moveTime)
