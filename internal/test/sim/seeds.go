@@ -29,7 +29,7 @@ func ParseSeeds(t *testing.T, list string) (seeds []uint64) {
 func parseSeedRange(item string) (first, last uint64, ok bool) {
 	if text, isNew := strings.CutPrefix(item, "+"); isNew {
 		count, err := strconv.ParseUint(text, 10, 20)
-		first = rand.Uint64N(1 << 30) //nolint:gosec // not a secret
+		first = rand.Uint64N(1 << 30)
 		return first, first + count - 1, err == nil && count > 0
 	}
 	from, to, isRange := strings.Cut(item, "-")
