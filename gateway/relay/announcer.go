@@ -2,8 +2,6 @@ package relay
 
 import (
 	"context"
-	"iter"
-	"maps"
 	"slices"
 	"time"
 
@@ -174,9 +172,6 @@ func (l *link) offer(key string, o *sfu.Offer, now time.Time) {
 		p.publication = next
 		l.send(&message{Publication: &next})
 	}
-	if len(feeds) > 0 { // send the clocks first, or the other node would derive them from the first packet
-		l.sendClocks(maps.Values(p.outputs), now)
-	}
 	for _, out := range feeds {
 		l.feed(out, t.have[o.Session+" "+p.trackKey(out.id)])
 	}
@@ -206,7 +201,7 @@ func (l *link) feed(o *output, after uint64) {
 		return
 	}
 	l.mu.Lock()
-	o.ended = false
+	o.ended, o.needsClock = false, true
 	if !slices.Contains(l.outputs, o) {
 		l.outputs = append(l.outputs, o)
 		slices.SortStableFunc(l.outputs, func(a, b *output) int { return rank(a) - rank(b) })
@@ -313,15 +308,9 @@ func (l *link) announceClocks(now time.Time) {
 		return
 	}
 	t.clocksSent = now
-	l.sendClocks(maps.Values(t.tracks), now)
-}
-
-func (l *link) sendClocks(tracks iter.Seq[*output], now time.Time) {
 	var b []byte
-	for o := range tracks {
-		if ntp, timestamp, ok := o.track.Report(now); ok {
-			b = appendClock(b, o.id, ntp, timestamp)
-		}
+	for _, o := range t.tracks {
+		b = o.appendClock(b, now)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

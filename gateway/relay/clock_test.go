@@ -66,3 +66,36 @@ func TestClocksAreTheSame(t *testing.T) {
 		}
 	})
 }
+
+// The video is announced with the audio, before it has a clock. Without one, the other node would place
+// its first frames by their arrival.
+func TestClockPrecedesTheFirstPacket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPipeCluster(t, "a", "b", "c")
+		p := publish(t, c.at("a"), "main", "s1")
+		c.pull("b", "a")
+		synctest.Wait()
+		c.pull("c", "b")
+		time.Sleep(clockInterval / 4)
+		p.tracks[0].write(datagram(0, 0, true, []byte("sound")))
+		synctest.Wait()
+		p.tracks[1].write(datagram(0, 0, true, vp8Frame(true, 160, 90)))
+		time.Sleep(clockInterval / 4)
+		for _, name := range []string{"b", "c"} {
+			f, err := c.at(name).rooms.Follow("room")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			tracks := f.Offers()[0].Tracks
+			if len(tracks) != len(p.tracks) {
+				t.Fatalf("%s has %d tracks, want %d", name, len(tracks), len(p.tracks))
+			}
+			for _, tr := range tracks {
+				if _, reported, ok := tr.Moment(time.Now()); !ok || !reported {
+					t.Errorf("%s at %s: has packets %t, has the source's clock %t, want both", tr.Offer().Kind, name, ok, reported)
+				}
+			}
+		}
+	})
+}

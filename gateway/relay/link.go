@@ -153,7 +153,10 @@ func (l *link) write(ctx context.Context) error {
 		now := time.Now()
 		for i := range batch {
 			s := &batch[i]
-			buf = appendPacket(buf, s.track, s.p, s.cut, now)
+			if s.isFirst { // or the other node would derive the clock from the packet's arrival
+				buf = s.output.appendClock(buf, now)
+			}
+			buf = appendPacket(buf, s.output.id, s.p, s.cut, now)
 		}
 		if len(buf) > 0 {
 			if _, err := l.conn.Write(buf); err != nil {
@@ -187,7 +190,8 @@ func (l *link) endError() error {
 // outgoingPacket is a packet in the batch being written.
 type outgoingPacket struct {
 	queuedPacket
-	track uint16
+	output  *output
+	isFirst bool // since the track was last started
 }
 
 // nextBatch dequeues the next data to write: messages, then audio, then the videos in
@@ -222,7 +226,8 @@ func (o *output) fill(batch []outgoingPacket, size int) (_ []outgoingPacket, aft
 		if !ok {
 			break
 		}
-		batch = append(batch, outgoingPacket{w, o.id})
+		batch = append(batch, outgoingPacket{w, o, o.needsClock})
+		o.needsClock = false
 		size += len(w.p.Payload) + packetHeaderSize + 16
 	}
 	return batch, size

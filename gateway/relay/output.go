@@ -39,6 +39,7 @@ type output struct {
 	initial    bool // waitKey was set by begin, not by a slow link
 	cut        bool // the next packet follows a gap
 	ended      bool // no more packets will be written
+	needsClock bool // no packet has been sent since the track was last started
 }
 
 type queuedPacket struct {
@@ -151,6 +152,14 @@ func (o *output) next() (w queuedPacket, ok bool) {
 }
 
 func (o *output) hasPending() bool { return len(o.backlog) > 0 || o.queue.len() > 0 }
+
+// appendClock appends the track's clock as a frame, if it has one. The caller must not hold link.mu.
+func (o *output) appendClock(b []byte, now time.Time) []byte {
+	if ntp, timestamp, ok := o.track.Report(now); ok {
+		return appendClock(b, o.id, ntp, timestamp)
+	}
+	return b
+}
 
 // oldest returns when the next packet was queued. The output must have one.
 func (o *output) oldest() time.Time {

@@ -124,7 +124,7 @@ func TestVideosTakeTurns(t *testing.T) {
 	for n := range 60 {
 		buf, batch := l.nextBatch(nil, nil)
 		for _, s := range batch {
-			sent[s.track]++
+			sent[s.output.id]++
 		}
 		for seq := range uint64(20) {
 			l.outputs[0].Write(&egress.Packet{Seq: 101 + uint64(n)*20 + seq, Payload: make([]byte, 1000)})
