@@ -240,6 +240,7 @@ func TestPlaneClose(t *testing.T) {
 				return
 			default:
 				s.Write(src.packet(base+i, 0, "x"))
+				runtime.Gosched() // or each yield below would take a whole time slice of a single core
 			}
 		}
 	})

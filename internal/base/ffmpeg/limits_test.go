@@ -1,6 +1,7 @@
 package ffmpeg
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -45,7 +46,8 @@ func TestNoOtherPackageStartsProcesses(t *testing.T) {
 		}
 		source, err := os.ReadFile(filepath.Join(root, path))
 		checked++
-		if starts.Match(source) {
+		mayStart := bytes.Contains(source, []byte("exec.")) || bytes.Contains(source, []byte("Exec")) || bytes.Contains(source, []byte("StartProcess"))
+		if mayStart && starts.Match(source) { // the expression is slow
 			t.Errorf("%s starts a process: use Tool.Start", path)
 		}
 		return err
