@@ -106,6 +106,17 @@ func (s *segment) last() time.Duration {
 	return slices.Max(timesOf(s.samples[max(s.from, s.to-maxReorder):s.to]))
 }
 
+// completeUntil is like last, but leaves out the latest picture of reordered video. The B-frames that
+// are shown before it may have been sent after the segment's end.
+func (s *segment) completeUntil() time.Duration {
+	times := timesOf(s.samples[max(s.from, s.to-maxReorder):s.to])
+	latest := slices.Index(times, s.last())
+	if latest == 0 || slices.IsSorted(times) {
+		return s.last()
+	}
+	return slices.Max(times[:latest])
+}
+
 // end returns the time at which the last sample ends.
 func (s *segment) end() time.Duration { return s.last() + s.length(s.to-1) }
 

@@ -12,12 +12,12 @@ func splice(segments []*segment) (track []*segment) {
 	slices.SortStableFunc(segments, byStart)
 	for _, next := range segments {
 		if len(track) > 0 {
-			track[len(track)-1].clampFutureFrames(next.lag)
-			end := track[len(track)-1].last() + next.tolerance()
-			if next.last() <= end {
+			before := track[len(track)-1]
+			before.clampFutureFrames(next.lag)
+			if next.last() <= before.last()+next.tolerance() {
 				continue
 			}
-			next.from = next.keyframeFor(end)
+			next.from = next.keyframeFor(before.completeUntil() + next.tolerance())
 		}
 		for ; len(track) > 0; track = track[:len(track)-1] {
 			before, start := track[len(track)-1], next.first()-next.tolerance()

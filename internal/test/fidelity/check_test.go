@@ -112,7 +112,7 @@ func (c *comparison) checkSync() {
 func (c *comparison) compareTimes(f, other *frame, fault string) {
 	a, hasA := c.found[f]
 	b, hasB := c.found[other]
-	if !hasA || !hasB || a.file != b.file || !c.shareClock(f, other) {
+	if !hasA || !hasB || a.file != b.file || !c.shareClock(f, other) || c.isShownEarly(f) || c.isShownEarly(other) {
 		return
 	}
 	offset := a.at - b.at - (f.pts - other.pts)
@@ -120,6 +120,17 @@ func (c *comparison) compareTimes(f, other *frame, fault string) {
 	if key := f.kind.String() + " " + fault; offset.Abs() > c.worst[key].Abs() {
 		c.worst[key] = offset
 	}
+}
+
+// isShownEarly reports whether a picture covers the start of a recording's file, because the video begins
+// long after the audio. See frames.Movie.WithEarlyPictures.
+func (c *comparison) isShownEarly(f *frame) bool {
+	const maxVideoDelay = 4 * time.Second
+	picture := c.found[f]
+	return c.output == recording && f.kind == video && picture.at == 0 && slices.ContainsFunc(c.tracks[audio], func(a *frame) bool {
+		sound, ok := c.found[a]
+		return ok && sound.file == picture.file && f.pts-a.pts > maxVideoDelay
+	})
 }
 
 // describe returns the number of frames, and the times of their first runs.
