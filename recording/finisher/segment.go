@@ -102,14 +102,22 @@ func (s *segment) first() time.Duration {
 }
 
 // last returns the latest presentation time of the samples in the part.
-func (s *segment) last() time.Duration {
-	return slices.Max(timesOf(s.samples[max(s.from, s.to-maxReorder):s.to]))
+func (s *segment) last() time.Duration { return slices.Max(s.lastTimes()) }
+
+// lastTimes returns the presentation times of the last maxReorder samples in the part.
+func (s *segment) lastTimes() []time.Duration {
+	return timesOf(s.samples[max(s.from, s.to-maxReorder):s.to])
+}
+
+// countAfter returns how many of lastTimes are after a time.
+func (s *segment) countAfter(at time.Duration) int {
+	return len(slices.DeleteFunc(s.lastTimes(), func(t time.Duration) bool { return t <= at }))
 }
 
 // completeUntil is like last, but leaves out the latest picture of reordered video. The B-frames that
 // are shown before it may have been sent after the segment's end.
 func (s *segment) completeUntil() time.Duration {
-	times := timesOf(s.samples[max(s.from, s.to-maxReorder):s.to])
+	times := s.lastTimes()
 	latest := slices.Index(times, s.last())
 	if latest == 0 || slices.IsSorted(times) {
 		return s.last()

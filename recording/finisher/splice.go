@@ -14,10 +14,11 @@ func splice(segments []*segment) (track []*segment) {
 		if len(track) > 0 {
 			before := track[len(track)-1]
 			before.clampFutureFrames(next.lag)
-			if next.last() <= before.last()+next.tolerance() {
+			complete := before.completeUntil() + next.tolerance()
+			if next.last() <= before.last()+next.tolerance() && next.countAfter(complete) <= before.countAfter(complete) {
 				continue
 			}
-			next.from = next.keyframeFor(before.completeUntil() + next.tolerance())
+			next.from = next.keyframeFor(complete)
 		}
 		for ; len(track) > 0; track = track[:len(track)-1] {
 			before, start := track[len(track)-1], next.first()-next.tolerance()

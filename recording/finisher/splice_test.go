@@ -24,12 +24,14 @@ func TestSpliceKeepsEveryBFrame(t *testing.T) {
 		return s
 	}
 	for end := gop + 1; end < 3*gop; end++ {
-		var got []frames.Sample
-		for _, s := range splice([]*segment{newSegment("a", sent[:end]), newSegment("b", sent[gop:])}) {
-			got = append(got, s.samples[s.from:s.to]...)
-		}
-		if !slices.Equal(got, sent) {
-			t.Errorf("the first node stopped after %d frames: got %v, want %v", end, timesOf(got), timesOf(sent))
+		for nextEnd := gop + 1; nextEnd <= len(sent); nextEnd++ {
+			var got []frames.Sample
+			for _, s := range splice([]*segment{newSegment("a", sent[:end]), newSegment("b", sent[gop:nextEnd])}) {
+				got = append(got, s.samples[s.from:s.to]...)
+			}
+			if want := sent[:max(end, nextEnd)]; !slices.Equal(got, want) {
+				t.Errorf("the nodes stopped after %d and %d frames: got %v, want %v", end, nextEnd, timesOf(got), timesOf(want))
+			}
 		}
 	}
 }

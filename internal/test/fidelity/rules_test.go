@@ -91,10 +91,9 @@ func (r rules) precedesStart(f *frame) bool {
 		return f.pts < keyframe
 	case f.kind == video:
 		return false
-	case r.output == destination && r.beginning(audio) > 0 && f.pts < r.sendTime(r.beginning(audio)):
-		return true // its silence keeps real time, also during a stall, and has taken the place of these frames
-	case r.output == liveHLS, r.output == destination && (f.connection > 0 || r.beginning(audio) > 0): // it has been sending silence
-		return f.pts < max(connected, r.beginning(audio))+joinTime
+	case r.output == liveHLS, r.output == destination && (f.connection > 0 || r.beginning(audio) > 0):
+		// It has been sending silence, which keeps real time during a stall too.
+		return f.pts < max(connected, r.sendTime(r.beginning(audio)))+joinTime
 	}
 	return false
 }
