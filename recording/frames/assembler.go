@@ -64,6 +64,14 @@ func New(cfg Config) (*Assembler, error) {
 	return &Assembler{cfg: cfg, format: f, video: !isAudio, awaitsKeyframe: !isAudio}, nil
 }
 
+// Restart prepares for the packets after a discontinuity, such as a mute. It forgets all but how the
+// sender sets marker bits, so that the first frame need not wait for the second.
+func (a *Assembler) Restart() {
+	next, _ := New(a.cfg) // the codec has been checked
+	next.strayMarker, next.unmarked, next.marked = a.strayMarker, a.unmarked, a.marked
+	*a = *next
+}
+
 // Push adds a packet. Packets may be out of order or retransmitted. The Assembler keeps
 // p, without modifying it, until its frame is returned.
 func (a *Assembler) Push(p *egress.Packet) {

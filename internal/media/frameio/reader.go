@@ -82,8 +82,7 @@ func TapWith(t *sfu.Track, account *memory.Account, audio AudioOptions) (*Reader
 		return nil, err
 	}
 	if audio.LongHold {
-		r.config.Hold = videoHold
-		r.restart()
+		r.holdLikeVideo()
 	}
 	r.attach(t, &r.queue, func() uint64 {
 		if r.queue.video || audio.Backlog == 0 {
@@ -101,8 +100,8 @@ func TapForStorage(t *sfu.Track, account *memory.Account, start func() uint64) (
 	if err != nil {
 		return nil, err
 	}
-	r.queue.limit, r.queue.ready, r.config.Hold = maxVideoQueue, nil, videoHold
-	r.restart()
+	r.queue.limit, r.queue.ready = maxVideoQueue, nil
+	r.holdLikeVideo()
 	r.attach(t, sfu.StorageOutput{Output: &r.queue}, start)
 	return r, nil
 }
@@ -205,8 +204,14 @@ func (r *Reader) Poll() (Frame, bool) {
 	}
 }
 
-func (r *Reader) restart() {
+// holdLikeVideo makes a new Reader wait for a missing packet for videoHold.
+func (r *Reader) holdLikeVideo() {
+	r.config.Hold, r.gap = videoHold, true
 	r.asm, _ = frames.New(r.config) // newReader has checked the codec
+}
+
+func (r *Reader) restart() {
+	r.asm.Restart()
 	r.flushing, r.gap = false, true
 }
 

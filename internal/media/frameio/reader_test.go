@@ -109,6 +109,11 @@ func TestReaderHoldsNoFrameBack(t *testing.T) {
 				t.Fatalf("frame %d: got %+v, want it at its last packet", n, got)
 			}
 		}
+		s.queue.Hold()
+		s.queue.Bind(nil, egress.Format{}, nil)
+		if got := s.send(vp8Key); len(got) != 1 || !got[0].Gap {
+			t.Errorf("after a mute: got %+v, want the keyframe at its last packet", got)
+		}
 	})
 }
 
