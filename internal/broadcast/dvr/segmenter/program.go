@@ -117,6 +117,9 @@ func (s *segmenter) assignAudio(ctx context.Context, p *playout.Program) error {
 			a.input.close()
 		}
 		a.input = next
+		if next != nil && s.hasBegun && !a.exists() { // no other audio has taken the place of its first frames
+			next.isFresh = true
+		}
 	}
 	switch {
 	case a.exists() || track == nil && p.AudioCodec == "":
