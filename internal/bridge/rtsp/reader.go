@@ -178,7 +178,12 @@ func (r *reader) depacketize(t *track, p *rtp.Packet, now time.Time) {
 		t.size = 0
 	}
 	t.size += p.MarshalSize() + packetOverhead
+	depth := t.clock.order.depth
 	pts, dts := t.clock.advance(p.Timestamp, now)
+	if t.clock.order.depth > depth && !t.hasFrames { // the clock may have begun with a picture that was sent early
+		t.clock.Reset()
+		t.clock.setReport(t.clock.report)
+	}
 	r.clocks.Advance(t.clock.Clock, pts, dts, now)
 	if s, ok := t.depacketizer.(*transportStream); ok {
 		r.demux(t, s, p)

@@ -79,6 +79,9 @@ func (c *camera) serve(client net.Conn) {
 }
 
 func (c *camera) send(f *frame) {
+	if f.kind == video && f.key && c.rejoined == 0 && len(c.clients()) > 1 {
+		c.rejoined = f.pts
+	}
 	p := &c.packetizers[f.kind]
 	if report := p.report(c.script, f); report != nil {
 		c.write(2*byte(f.kind)+1, report)

@@ -118,12 +118,15 @@ func (r rules) mayRepeat(f *frame, inAnotherFile bool) bool {
 
 // shareClock reports whether two frames came by one connection, and after any repair.
 func (r rules) shareClock(a, b *frame) bool {
-	if r.incident == move && r.protocol == bridge.RTSP && a.kind == b.kind && a.n != b.n+1 {
+	if r.incident == move && r.protocol == bridge.RTSP && a.kind == b.kind && (a.n != b.n+1 || a.kind == video && a.pts == r.rejoined) {
 		return false
 	}
 	if r.output == destination && (r.incident == reconnect || r.incident == move && r.protocol == bridge.RTSP) {
 		// Black has used the time of a first picture that is complete only with the second.
 		_, resumed := r.keyframesAround(r.at)
+		if r.incident == move {
+			resumed = r.rejoined
+		}
 		if b.kind == video && b.isBetween(resumed, resumed+joinTime) || a.isBetween(resumed, resumed+joinTime) {
 			return false
 		}

@@ -30,7 +30,8 @@ func (f *frame) body() []byte { return f.units[len(f.units)-1] }
 type script struct {
 	scenario
 	tracks      [2][]*frame
-	connections [][]*frame // in the order of sending
+	connections [][]*frame    // in the order of sending
+	rejoined    time.Duration // the time of the first keyframe that a camera has sent to its second client
 }
 
 func newScript(of scenario) *script {

@@ -4,4 +4,6 @@ package fidelity
 
 import "testing"
 
-func TestMoreSeeds(t *testing.T) { runSeeds(t, "2,7,11,18,21,31,362,414,487,2227,2230,3059,4398,4482,5021,5245,6048,6773") }
+func TestMoreSeeds(t *testing.T) {
+	runSeeds(t, "2,7,11,18,21,31,362,414,487,2227,2230,3059,4398,4482,5021,5245,6048,6773,7163,7567,7639")
+}
