@@ -70,20 +70,34 @@ func bundleOf(f *spool.File) *bundle {
 	return b
 }
 
-// merge appends each bundle to the previous one with the same key, if they are
-// compatible and at most absence apart.
+// merge appends each bundle to an earlier one with the same key, if there is one that it continues.
 func merge(bundles []*bundle, absence time.Duration, key func(spool.Head) spool.Head) (merged []*bundle) {
-	last := make(map[spool.Head]*bundle)
+	earlier := make(map[spool.Head][]*bundle)
 	for _, next := range bundles {
 		k := key(next.files[0].Head)
-		if b := last[k]; b != nil && b.canAppend(next) && next.from-b.to <= absence {
+		if b := next.continued(earlier[k], absence); b != nil {
 			b.files, b.to, b.area = append(b.files, next.files...), max(b.to, next.to), max(b.area, next.area)
 			maps.Copy(b.formats, next.formats)
 			continue
 		}
-		last[k], merged = next, append(merged, next)
+		earlier[k], merged = append(earlier[k], next), append(merged, next)
 	}
 	return merged
+}
+
+// continued returns the last of the earlier bundles, if it is compatible and at most absence before b.
+// Otherwise it returns a compatible one that b overlaps, because two nodes have recorded that time, or nil.
+func (b *bundle) continued(earlier []*bundle, absence time.Duration) *bundle {
+	for i, e := range slices.Backward(earlier) {
+		isLast := i == len(earlier)-1
+		if b.from-e.to > absence || !isLast && b.from >= e.to {
+			break
+		}
+		if e.canAppend(b) {
+			return e
+		}
+	}
+	return nil
 }
 
 func (b *bundle) canAppend(next *bundle) bool {

@@ -25,7 +25,7 @@ func splice(segments []*segment) (track []*segment) {
 			if same, ok := before.findSame(next, next.samples[next.from].Time); ok {
 				before.to, start = same, next.first()-time.Millisecond
 			}
-			for before.to > before.from && before.last() >= start {
+			for before.to > before.from && before.last() >= start && !before.precedes(next) {
 				before.to--
 			}
 			if before.to > before.from {
@@ -50,6 +50,14 @@ func (s *segment) findSame(next *segment, at time.Duration) (index int, ok bool)
 		}
 	}
 	return 0, false
+}
+
+// precedes reports whether the timestamps of next continue those of s, as when an encoder moves to
+// another node, and show that all samples of s are earlier ones.
+func (s *segment) precedes(next *segment) bool {
+	step := s.ticks(int64(int32(next.wires[next.from] - s.wires[s.to-1])))
+	gap := next.samples[next.from].Time - s.samples[s.to-1].Time
+	return step > 0 && s.last() < next.first() && (step-gap).Abs() <= next.tolerance()
 }
 
 // clampFutureFrames moves back frames whose timestamps lie after the time at which they
