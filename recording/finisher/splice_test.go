@@ -50,7 +50,8 @@ func TestSpliceKeepsAPictureJustBeforeTheNextSession(t *testing.T) {
 		for i := range next.wires {
 			next.wires[i] += wireOffset
 		}
-		if splice([]*segment{before, next}); before.to != want {
+		splice([]*segment{before, next})
+		if before.to != want {
 			t.Errorf("timestamps %d apart: kept %d pictures of the first session, want %d", wireOffset, before.to, want)
 		}
 	}
