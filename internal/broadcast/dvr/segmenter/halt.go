@@ -23,8 +23,9 @@ func (a *audioTrack) resolveHalt(batch []frame, video *input, now time.Duration)
 	}
 	reported := in.clock.zero - in.clock.offset - (video.clock.zero - video.clock.offset)
 	remaining := last.arrived - last.media - a.delay
+	isVideoLate := func(f frame) bool { return video.readUntil(f.arrived)-f.media-in.clock.offset < halt/2 }
 	switch isOverdue := now-first.arrived >= reportWait || len(batch) >= maxHeldFrames; {
-	case halt-remaining > minCatchUp, video.readUntil()-last.media-in.clock.offset < halt/2: // a backlog
+	case halt-remaining > minCatchUp, isVideoLate(first), isVideoLate(last): // a backlog
 	case (reported-halt).Abs() < minHalt/2 && now-first.arrived >= stepAfter: // by then a backlog has shown
 		a.timeline.move(in, reported)
 	case !isOverdue && !in.isFlushed:

@@ -136,11 +136,13 @@ func (in *input) reads(track *sfu.Track) bool {
 	return in == nil && track == nil || in != nil && in.track == track
 }
 
-// readUntil returns the time of the newest frame, including those of the batch.
-func (in *input) readUntil() time.Duration {
+// readUntil returns the time of the newest frame, including those of the batch that had arrived by some time.
+func (in *input) readUntil(arrived time.Duration) time.Duration {
 	newest := in.clock.newest
 	for _, f := range in.batch {
-		newest = max(newest, f.media)
+		if f.arrived <= arrived {
+			newest = max(newest, f.media)
+		}
 	}
 	return newest + in.clock.offset
 }

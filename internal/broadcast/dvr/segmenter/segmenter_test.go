@@ -82,6 +82,16 @@ func TestLateFramesAreStored(t *testing.T) {
 	}
 }
 
+// The last frames of the audio are too few to show by themselves that they are a backlog.
+func TestAudioEndsWithinAStall(t *testing.T) {
+	inStudio(t, func(_ *testing.T, s *studio) {
+		const end = incident + 3*audioInterval
+		late := stall(4*time.Second + pollInterval/2)
+		s.store(sender{width: 64, length: 2 * incident, arrival: late}, sender{length: end, arrival: late})
+		s.wantFrames(0, end)
+	})
+}
+
 // TestAudioClockHalts has a microphone that delivers nothing for a while, and timestamps that count its samples.
 func TestAudioClockHalts(t *testing.T) {
 	for _, halt := range []time.Duration{400 * time.Millisecond, 3 * time.Second, 7500 * time.Millisecond, 18500 * time.Millisecond} {
