@@ -14,6 +14,8 @@ const (
 	// arrivalWindow is the period from which the least delayed frame is taken as a
 	// measurement.
 	arrivalWindow = 500 * time.Millisecond
+	// minMeasurements is how many are needed to tell a drift from a step.
+	minMeasurements = 5
 	// minDrift is the smallest change in delay that indicates a wrong clock.
 	minDrift = 500 * time.Millisecond
 	// steadyDrift is the smallest drift, in seconds per second, that indicates a wrong
@@ -51,7 +53,9 @@ func retime(audio, video []*segment) {
 	}
 	for _, s := range video {
 		if s.drifts() && !slices.ContainsFunc(kept, s.driftsWith) {
-			s.preferReportedDrift()
+			if reported := s.reportedDrift(); reported != nil {
+				s.delays = reported
+			}
 			s.markWrongClock()
 			s.placeVideo()
 		}
@@ -89,7 +93,7 @@ func (s *segment) measureDelays() {
 		}
 		newest = p
 	}
-	if len(s.delays) < 5 {
+	if len(s.delays) < minMeasurements {
 		s.delays = nil
 	}
 }
@@ -124,6 +128,9 @@ func (s *segment) drifts() bool {
 		return false
 	}
 	c, reports := persistentDelays(s.delays), s.reportedOffsets()
+	if reported := s.reportedDrift(); len(reported) >= minMeasurements {
+		c = reported
+	}
 	last := len(c) - 1
 	for sign, seconds := range map[float64]int{1: slowSeconds, -1: fastSeconds} {
 		parts, drifting := min(last, 8), 0
@@ -178,22 +185,23 @@ func (s *segment) reportedOffsets() (c curve) {
 	return c
 }
 
-// preferReportedDrift replaces the delays of video with B-frames by the sender reports, if those show
-// the same slight drift. The arrival of a reordered frame says little about the time of its capture.
-func (s *segment) preferReportedDrift() {
+// reportedDrift returns the sender reports of video with B-frames if they show the same slight drift as
+// its delays, or nil. The arrival of a reordered frame says little about the time of its capture.
+func (s *segment) reportedDrift() curve {
 	// Only the first sync point after each report is current.
 	reports := slices.CompactFunc(s.reportedOffsets(), func(a, b point) bool { return (a.offset - b.offset).Abs() < time.Millisecond })
 	if len(reports) < 2 || slices.IsSorted(timesOf(s.samples)) {
-		return
+		return nil
 	}
 	for i, drift := 1, 1-s.speed(); i < len(reports); i++ {
 		if reported := slope(reports[i-1], reports[i]); reported*drift <= 0 || math.Abs(reported) > strongDrift {
-			return
+			return nil
 		}
 	}
 	if change := s.delays.changeDuring(s.delays); (reports.changeDuring(reports) - change).Abs() < change.Abs()/2 {
-		s.delays = reports
+		return reports
 	}
+	return nil
 }
 
 // isQueue reports whether the delays change by less than limit while the reports show a correct clock.

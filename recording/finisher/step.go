@@ -79,8 +79,11 @@ func correctSteps(audio, video []*segment) {
 }
 
 // explainDrift reports whether steps account for most of a segment's drift. They must be rare, because
-// a wrong rate looks like a step at each frame of slow video, or at each burst.
+// a wrong rate looks like a step at each frame of slow video, at each burst, or at a group of B-frames.
 func (s *segment) explainDrift(steps []step) bool {
+	if len(s.reportedDrift()) >= minMeasurements {
+		return false
+	}
 	var sum time.Duration
 	for _, st := range steps {
 		sum += st.size
