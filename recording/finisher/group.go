@@ -58,6 +58,9 @@ func group(files []*spool.File, rejoin time.Duration) (parts [][]*spool.File) {
 // exact, and a failed session stays live for a while.
 const rejoinSlack = 5 * time.Second
 
+// overlapSlack is how far apart the sync points of two nodes may be for the same frame.
+const overlapSlack = 50 * time.Millisecond
+
 func bundleOf(f *spool.File) *bundle {
 	b := &bundle{files: []*spool.File{f}, formats: make(map[string]spool.Format), from: math.MaxInt64}
 	for _, s := range f.Streams {
@@ -90,7 +93,7 @@ func merge(bundles []*bundle, absence time.Duration, key func(spool.Head) spool.
 func (b *bundle) continued(earlier []*bundle, absence time.Duration) *bundle {
 	for i, e := range slices.Backward(earlier) {
 		isLast := i == len(earlier)-1
-		if b.from-e.to > absence || !isLast && b.from >= e.to {
+		if b.from-e.to > absence || !isLast && b.from >= e.to+overlapSlack {
 			break
 		}
 		if e.canAppend(b) {

@@ -19,6 +19,11 @@ import (
 // maxTracks limits the changes of codec in one session, because each concerns all viewers.
 const maxTracks = 32
 
+// minTrackAge is how long a track exists before another replaces it. Outputs learn of a track a moment
+// after it was added, so they would miss the frames of a format that changes within a burst.
+// The wait is much shorter than a frame, because arrivals set the next track's clock.
+const minTrackAge = 5 * time.Millisecond
+
 // media turns frames into the tracks of a claim. Only one goroutine at a time may write or close.
 type media struct {
 	cfg             *Config
@@ -86,6 +91,9 @@ func (m *media) replace(t **track, codec string, capability webrtc.RTPCodecCapab
 	m.added++
 	if m.added > maxTracks {
 		return sfu.ErrTooMany
+	}
+	if *t != nil {
+		time.Sleep(time.Until((*t).added.Add(minTrackAge)))
 	}
 	next, err := addTrack(m.claim, memory.AccountOf(m.labels.Value), codec, capability, m.requestKeyframe)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 // track feeds one track of a claim.
 type track struct {
+	added    time.Time
 	codec    string
 	rate     int64
 	channels int
@@ -28,7 +29,7 @@ type track struct {
 
 // addTrack adds a track that a frameio.Source can feed. requestKeyframe may be nil.
 func addTrack(claim *sfu.Claim, account *memory.Account, codec string, capability webrtc.RTPCodecCapability, requestKeyframe func()) (_ *track, err error) {
-	t := &track{codec: codec, rate: int64(capability.ClockRate), channels: int(capability.Channels), packets: frameio.NewSource(capability, account, requestKeyframe)}
+	t := &track{added: time.Now(), codec: codec, rate: int64(capability.ClockRate), channels: int(capability.Channels), packets: frameio.NewSource(capability, account, requestKeyframe)}
 	cfg := t.packets.TrackConfig()
 	cfg.Continuous = true
 	if requestKeyframe == nil { // so that viewers start from the cache, without waiting for a response
