@@ -116,7 +116,7 @@ func (c *comparison) compareTimes(f, other *frame, fault string) {
 		return
 	}
 	offset := a.at - b.at - (f.pts - other.pts)
-	c.require(offset.Abs() <= c.tolerance(), f, fault)
+	c.require(offset.Abs() <= c.tolerance(f), f, fault)
 	if key := f.kind.String() + " " + fault; offset.Abs() > c.worst[key].Abs() {
 		c.worst[key] = offset
 	}

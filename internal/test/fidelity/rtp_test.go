@@ -11,6 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
+const reportInterval = time.Second
+
 // packetizer makes the RTP and RTCP of one track.
 type packetizer struct {
 	ssrc       uint32
@@ -36,12 +38,12 @@ func (p *packetizer) packets(s *script, f *frame) (packets []*rtp.Packet) {
 	return packets
 }
 
-// report returns the sender report that goes with a frame, once a second, or nil.
+// report returns the sender report that goes with a frame, or nil.
 func (p *packetizer) report(s *script, f *frame) *rtcp.SenderReport {
 	now := time.Hour + f.dts
 	if now < p.nextReport {
 		return nil
 	}
-	p.nextReport = now + time.Second
+	p.nextReport = now + reportInterval
 	return &rtcp.SenderReport{SSRC: p.ssrc, NTPTime: uint64(rtptime.Ticks(now, rtptime.NTPRate)), RTPTime: uint32(s.timestamp(f, f.dts, f.rate, 32))}
 }

@@ -2,6 +2,7 @@ package fidelity
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"net"
 	"sync"
@@ -79,8 +80,11 @@ func (c *camera) serve(client net.Conn) {
 }
 
 func (c *camera) send(f *frame) {
-	if f.kind == video && f.key && c.rejoined == 0 && len(c.clients()) > 1 {
-		c.rejoined = f.pts
+	if f.kind == video && c.rejoined == 0 && len(c.clients()) > 1 {
+		c.joining = cmp.Or(c.joining, f)
+		if f.key {
+			c.rejoined = f.pts
+		}
 	}
 	p := &c.packetizers[f.kind]
 	if report := p.report(c.script, f); report != nil {

@@ -33,11 +33,28 @@ type rules struct {
 
 func (f *frame) isBetween(from, to time.Duration) bool { return f.pts >= from && f.pts < to }
 
-func (r rules) tolerance() time.Duration {
-	if r.incident == wrongClock {
+// tolerance returns how far a frame may be from its time, relative to the frame before it or to its audio.
+func (r rules) tolerance(f *frame) time.Duration {
+	switch {
+	case r.incident == wrongClock:
 		return maxRepairedOffset
+	case r.bFrames && r.joining != nil && f.kind == video && f.dts >= r.joining.dts && f.dts < r.joining.dts+reportInterval+joinTime:
+		// Before the sender reports, only arrivals tie a camera's tracks together. With B-frames, a picture is sent
+		// when the one before it is captured, and a new client cannot know how long ago that was.
+		return maxOffset + r.intervalBefore(r.joining)
 	}
 	return maxOffset
+}
+
+// intervalBefore returns the time since the picture that is shown before another.
+func (r rules) intervalBefore(f *frame) time.Duration {
+	var previous time.Duration
+	for _, other := range r.tracks[video] {
+		if other.pts < f.pts {
+			previous = max(previous, other.pts)
+		}
+	}
+	return f.pts - previous
 }
 
 // isUnchanged allows H265 without its parameter sets, which hvc1 keeps in the sample entry.

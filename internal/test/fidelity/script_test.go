@@ -32,6 +32,7 @@ type script struct {
 	tracks      [2][]*frame
 	connections [][]*frame    // in the order of sending
 	rejoined    time.Duration // the time of the first keyframe that a camera has sent to its second client
+	joining     *frame        // the first picture that it has sent to that client
 }
 
 func newScript(of scenario) *script {
