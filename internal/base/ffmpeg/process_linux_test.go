@@ -17,6 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/sluicemedia/sluice/internal/test/testproc"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -152,10 +153,7 @@ func TestStoppedChildDiesWithKilledNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	child := readPID(t, out)
-	if err := syscall.Kill(child, syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	testwait.Eventually(t, "the child stops", func() bool { return processState(child) == "T" })
+	testproc.Suspend(t, child)
 	_ = node.Process.Kill()
 	_ = node.Wait()
 	testwait.Eventually(t, "the child exits", func() bool { return processState(child) == "" })

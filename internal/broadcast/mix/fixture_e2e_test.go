@@ -36,6 +36,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
+	"github.com/sluicemedia/sluice/internal/test/testproc"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
@@ -172,12 +173,23 @@ func (l *pidLog) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// signal sends a signal to the processes of a purpose that still exist.
-func (l *pidLog) signal(purpose string, sig syscall.Signal) {
+// signal sends a signal to the processes of a purpose that still exist, and returns their IDs.
+func (l *pidLog) signal(purpose string, sig syscall.Signal) (pids []int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.processes[purpose] {
-		_ = p.Signal(sig)
+		if p.Signal(sig) == nil {
+			pids = append(pids, p.Pid)
+		}
+	}
+	return pids
+}
+
+// suspend stops the processes of a purpose, and waits until they have stopped.
+func (l *pidLog) suspend(t *testing.T, purpose string) {
+	t.Helper()
+	for _, pid := range l.signal(purpose, syscall.SIGSTOP) {
+		testproc.Suspend(t, pid)
 	}
 }
 

@@ -105,7 +105,7 @@ func TestE2EMixOutlivesItsProcesses(t *testing.T) {
 			v := s.watch()
 			v.gets("start", "RRRRRRRR RRRRRRRR RRRRRRRR RRRRRRRR [440]")
 
-			s.pids.signal("mix decoder", syscall.SIGSTOP)
+			s.pids.suspend(t, "mix decoder")
 			changed.Store(true)
 			v.gets("decoders stopped", "RRRRRRRR RRRRRRRR RRRRRRRR RRRRRRRR []")
 			s.pids.signal("mix encoder", syscall.SIGKILL)

@@ -7,9 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/procfs"
-
-	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testproc"
 )
 
 func TestStallIsEvidenceOnlyWithIdleNodes(t *testing.T) {
@@ -39,14 +37,7 @@ func TestFailureWithoutStall(t *testing.T) {
 
 func stopTicker(t *testing.T, m *Machine, d time.Duration) {
 	t.Helper()
-	if err := m.ticker.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	testwait.Eventually(t, "the ticker to stop", func() bool {
-		p, _ := procfs.NewProc(m.ticker.Pid)
-		stat, err := p.Stat()
-		return err == nil && stat.State == "T"
-	})
+	testproc.Suspend(t, m.ticker.Pid)
 	time.Sleep(d)
 	if err := m.ticker.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/testproc"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -122,20 +123,22 @@ func workersStat(pid int) []string {
 // workerFault is a way to break the node that runs a job.
 type workerFault struct {
 	name   string
-	apply  func(w *gatewaytest.Member, child int)
+	apply  func(t *testing.T, w *gatewaytest.Member, child int)
 	repair func(*gatewaytest.Member)
 	limit  time.Duration // of the viewer's pause, for TestE2EWorkerFailureFigures
 }
 
 var workerFaults = []workerFault{
-	{"killed", func(w *gatewaytest.Member, child int) {
-		_ = syscall.Kill(child, syscall.SIGSTOP) // so that it cannot notice its pipes closing
+	{"killed", func(t *testing.T, w *gatewaytest.Member, child int) {
+		testproc.Suspend(t, child) // so that it cannot notice its pipes closing
 		w.Kill()
 	}, nil, 5 * time.Second},
-	{"frozen", func(w *gatewaytest.Member, _ int) { w.Freeze() }, (*gatewaytest.Member).Thaw, 5 * time.Second},
-	{"cut", func(w *gatewaytest.Member, _ int) { w.Cut() }, nil, 5 * time.Second},
-	{"ffmpeg-killed", func(_ *gatewaytest.Member, child int) { _ = syscall.Kill(child, syscall.SIGKILL) }, nil, 5 * time.Second},
-	{"drained", func(w *gatewaytest.Member, _ int) { w.Terminate() }, nil, time.Second},
+	{"frozen", func(_ *testing.T, w *gatewaytest.Member, _ int) { w.Freeze() }, (*gatewaytest.Member).Thaw, 5 * time.Second},
+	{"cut", func(_ *testing.T, w *gatewaytest.Member, _ int) { w.Cut() }, nil, 5 * time.Second},
+	{"ffmpeg-killed", func(_ *testing.T, _ *gatewaytest.Member, child int) {
+		_ = syscall.Kill(child, syscall.SIGKILL)
+	}, nil, 5 * time.Second},
+	{"drained", func(_ *testing.T, w *gatewaytest.Member, _ int) { w.Terminate() }, nil, time.Second},
 }
 
 // breakWorker waits until the job has moved to another node, and returns how long the viewer
@@ -156,7 +159,7 @@ func (b *workersBed) breakWorker(fault workerFault) time.Duration {
 		t.Fatalf("the owner has run ffmpeg for %g s (%v)", cpu, err)
 	}
 	began := time.Now()
-	fault.apply(first, children[0])
+	fault.apply(t, first, children[0])
 	b.worker(first.Name)
 	if fault.repair != nil {
 		fault.repair(first)
