@@ -18,7 +18,9 @@ import (
 const playerPage = `<!doctype html><video autoplay width="160"></video><script src="/hls.min.js"></script><script>
 const video = document.querySelector('video'), hls = new Hls({maxLiveSyncPlaybackRate: 1.1}), faults = [], stalls = [];
 const isStall = (e) => [Hls.ErrorDetails.BUFFER_STALLED_ERROR, Hls.ErrorDetails.BUFFER_NUDGE_ON_STALL].includes(e.details) && !e.fatal;
-hls.on(Hls.Events.ERROR, (_, e) => (isStall(e) ? stalls : faults).push(e.details + ' ' + (e.error?.message ?? '')));
+// hls.js cancels and repeats its own request for audio when that playlist shows a discontinuity before the video's does.
+const isCancelled = (e) => e.details === Hls.ErrorDetails.INTERNAL_ABORTED && !e.fatal;
+hls.on(Hls.Events.ERROR, (_, e) => isCancelled(e) || (isStall(e) ? stalls : faults).push(e.details + ' ' + (e.error?.message ?? '')));
 video.addEventListener('error', () => faults.push(video.error.message));
 hls.loadSource('/hls/index.m3u8');
 hls.attachMedia(video);
