@@ -56,6 +56,7 @@ type muxer struct {
 	at           time.Duration // the start of the next part
 	segmentStart time.Duration
 	maxSegment   time.Duration
+	stop         time.Duration // where the last part ends; 0 until finish
 	audioAwaited time.Duration // when a part last waited for the audio
 	midGOP       bool          // the segment did not start at a keyframe
 	rungsLead    bool          // the rungs have keyframes between the source's
@@ -227,6 +228,9 @@ func (m *muxer) earliestCut() time.Duration {
 // partEnd returns where the next part ends, and whether its segment ends there too.
 func (m *muxer) partEnd(lead *videoOutput) (end time.Duration, last bool) {
 	limit := min(m.at+partTarget, m.segmentStart+m.maxSegment)
+	if m.stop > 0 {
+		limit = min(limit, max(m.stop, m.at+shortestPart))
+	}
 	end = min(m.at+defaultPart, limit)
 	if lead != nil {
 		if i, _ := slices.BinarySearch(lead.times, limit+1); i > 0 && lead.times[i-1] >= m.at+minPart {
@@ -254,6 +258,22 @@ func (m *muxer) writeAudio(all bool) {
 	for _, f := range m.audio.take(all) {
 		m.window.add(m.sound, m.audio.duration(f.start), f)
 	}
+}
+
+// finish writes the B-frames that the published frames still lack, and ends the segment.
+func (m *muxer) finish() {
+	for _, v := range m.video {
+		if v.active {
+			m.stop = max(m.stop, v.earliestEnd())
+		}
+	}
+	if m.audio != nil {
+		m.audio.replaced = func(time.Duration) {} // audio that is missing now is not late
+	}
+	for m.at+cutTolerance < m.stop {
+		m.writePart()
+	}
+	m.endSegment()
 }
 
 // endSegment ends the open segment, if it has a part.

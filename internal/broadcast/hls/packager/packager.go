@@ -124,7 +124,7 @@ func (p *Packager) run(ctx context.Context, pipe *pipeline) {
 		reason = ErrClosed // a new generation can serve the request
 	}
 	p.window.update(func() {
-		pipe.muxer.endSegment()
+		pipe.muxer.finish()
 		p.window.ended, p.window.stopped = ended, reason
 	})
 	p.end, p.lastLive = pipe.muxer.at, pipe.lastLive

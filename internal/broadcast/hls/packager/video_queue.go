@@ -27,6 +27,7 @@ type frame struct {
 	tick    int64         // extended RTP timestamp, which shows reordering
 	arrived time.Duration
 	key     bool
+	early   bool // it is a B-frame: a frame that was sent before it is shown after it
 	data    []byte
 	format  *cmaf.Format
 }
@@ -95,7 +96,7 @@ func (q *videoQueue) push(f frame, now time.Duration) {
 			f.at = max(f.at, q.times[n-1]+minFrameStep)
 		}
 	} else {
-		f.at = q.keepInOrder(f)
+		f.at, f.early = q.keepInOrder(f), true
 	}
 	q.recent = append(q.recent[max(0, len(q.recent)-maxReorder+1):], frameTime{f.tick, f.at})
 	i, _ := slices.BinarySearch(q.times, f.at)
@@ -121,13 +122,38 @@ func (q *videoQueue) keepInOrder(f frame) time.Duration {
 	return before.at + time.Duration(share*float64(after.at-before.at))
 }
 
+// withBFrames extends a number of frames by the B-frames that follow them. A track must not end
+// before those: its last P-frame would overlap the next video, and browsers remove such a frame
+// with all that depend on it, which leaves a hole.
+func (q *videoQueue) withBFrames(n int) int {
+	for n < len(q.frames) && q.frames[n].early {
+		n++
+	}
+	return n
+}
+
 // splice prepares for another track, whose first keyframe is at the given time.
 func (q *videoQueue) splice(at time.Duration) {
-	for n := len(q.frames); n > 0 && q.times[n-1] >= at; n-- {
-		q.bytes -= q.frames[n-1].size()
-		q.frames, q.times = slices.Delete(q.frames, n-1, n), q.times[:n-1]
+	n, _ := slices.BinarySearch(q.times, at)
+	n = q.withBFrames(n)
+	for _, f := range q.frames[n:] {
+		q.bytes -= f.size()
 	}
+	q.frames, q.times = slices.Delete(q.frames, n, len(q.frames)), q.times[:n]
 	q.reorder = 0
+}
+
+// earliestEnd returns the time before which the published frames must not be followed by another
+// track, or 0 if they may be at once.
+func (q *videoQueue) earliestEnd() time.Duration {
+	switch n := q.withBFrames(0); {
+	case n == 0:
+		return 0
+	case n < len(q.times):
+		return q.times[n]
+	default:
+		return q.times[n-1] + shortestPart
+	}
 }
 
 // drop removes the first n frames.
