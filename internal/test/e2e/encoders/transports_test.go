@@ -31,7 +31,8 @@ func TestE2EEncryptedTransports(t *testing.T) {
 	dir := t.TempDir()
 	clip, raw, secret := filepath.Join(dir, "clip.mkv"), filepath.Join(dir, "clip.h264"), filepath.Join(dir, "passphrase")
 	fixture.WriteFile(t, secret, passphrase)
-	recordingtest.FFmpeg(t, append(strings.Fields("-v error -f lavfi -i testsrc2=s=320x180:r=30 -f lavfi -i sine -t 11 "+
+	// Viewers get no audio from the time that the converter takes to start, which may be 20 s.
+	recordingtest.FFmpeg(t, append(strings.Fields("-v error -f lavfi -i testsrc2=s=320x180:r=30 -f lavfi -i sine -t 31 "+
 		"-c:v libx264 -preset ultrafast -g 30 -c:a aac"), clip)...)
 	recordingtest.FFmpeg(t, "-v", "error", "-i", clip, "-c:v", "copy", raw)
 	video, err := os.ReadFile(raw)
