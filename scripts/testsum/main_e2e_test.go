@@ -39,6 +39,13 @@ func TestRun(t *testing.T) {
 			hidden:   "quiet",
 		},
 		{
+			name:     "a log line that go test splits",
+			test:     header + `func TestFigures(t *testing.T) { t.Logf("%9000s", "the end") }`,
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "1 passed, 0 failed",
+			shown:    "the end\n",
+		},
+		{
 			name:     "failure output is shown and counted per run",
 			test:     header + `func TestA(t *testing.T) { t.Error("the reason") }; func TestB(*testing.T) {}`,
 			operands: []string{"unit: go test -vet=off -count=1 ./...", "unit: go test -vet=off -count=1 ./..."},

@@ -201,9 +201,9 @@ func (s *totals) addTest(e event) {
 // logPrefix matches the file and line that t.Log prepends.
 var logPrefix = regexp.MustCompile(`^\s+\w+_test\.go:\d+: `)
 
-// show prints the log lines of a passing test.
-func (s *totals) show(test string, lines []string) {
-	for _, line := range lines {
+// show prints the log lines of a passing test. A long line comes in several pieces of output.
+func (s *totals) show(test string, output []string) {
+	for line := range strings.Lines(strings.Join(output, "")) {
 		if at := logPrefix.FindString(line); at != "" {
 			fmt.Fprintf(s.w, "%s: %s", test, line[len(at):])
 		}
