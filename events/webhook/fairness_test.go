@@ -1,6 +1,7 @@
 package webhook_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -161,8 +163,15 @@ func TestMarkupIsStoredUnescaped(t *testing.T) {
 		t.Fatal(err)
 	}
 	syncOutbox(t, o)
-	if got := endpointStatus(t, o).BacklogBytes; got > 20_000 {
-		t.Errorf("a message of 19,000 bytes is stored as %d", got)
+	// From Go 1.27 on, encoding/json escapes U+2028 in raw JSON too, as it always has in strings.
+	separator := json.RawMessage("\"\u2028\"")
+	encoded, err := jsonbody.Marshal(separator)
+	if err != nil {
+		t.Fatal(err)
+	}
+	size := int64(19_000 + 3000*(len(encoded)-len(separator)))
+	if got := endpointStatus(t, o).BacklogBytes; got > size+1000 {
+		t.Errorf("a message of %d bytes is stored as %d", size, got)
 	}
 }
 
