@@ -33,8 +33,8 @@ func mainProcess(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// It is not parallel: on one processor, each of its 600 round trips would wait for the tests that only compute.
 func TestIdleConnectionsDoNotExhaustFiles(t *testing.T) {
-	t.Parallel()
 	cmd := mainProcess(t, loopbackFlags(t)...)
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
