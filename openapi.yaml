@@ -3533,6 +3533,14 @@ components:
             nacks: { type: integer }
             plis: { type: integer }
             first_frame_ms: { type: integer }
+            sent:
+              type: object
+              description: What a WebRTC viewer has been sent.
+              required: [media_bytes, redundant_bytes, retransmitted_packets]
+              properties:
+                media_bytes: { type: integer, description: The payload of first transmissions. }
+                redundant_bytes: { type: integer, description: FlexFEC and redundant audio that its loss has called for. }
+                retransmitted_packets: { type: integer, description: Packets that were sent again. }
         rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "Only in `/s/{session}/status`: a viewer's video timestamps minus the publisher's, modulo 2^32." }
         audio_rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "Like `rtp_offset`, for audio." }
         warning:

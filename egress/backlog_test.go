@@ -21,7 +21,7 @@ func TestCatchupSharesItsBacklog(t *testing.T) {
 		t.Errorf("got %v allocations to start, want 1 of fixed size", got)
 	}
 	c := newCatchup(s, backlog)
-	if c.len() != packets || c.bytes != 10*packets || c.total != 10*packets {
+	if c.len() != packets || c.bytes != 10*packets || c.total != (10+packetOverhead)*packets {
 		t.Errorf("got %d queued packets of %d bytes, want %d of %d", c.len(), c.bytes, packets, 10*packets)
 	}
 	live := &Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Payload: make([]byte, 5)}

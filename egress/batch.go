@@ -83,7 +83,7 @@ type batch struct {
 	calls    systemCalls // arguments for sendmmsg
 
 	// Totals of the pending datagrams, added to count by flush.
-	packets, bytes, retransmitted uint64
+	packets, bytes, retransmitted, redundant uint64
 
 	// cost estimates the work since the shard last reset it: 1 for each datagram and
 	// each stream visited, and messageCost for each message.
@@ -96,7 +96,7 @@ type batch struct {
 type counters struct {
 	packets, bytes, retransmitted atomic.Uint64
 	dropped, oversize, failed     atomic.Uint64
-	probes                        atomic.Uint64
+	probes, redundant             atomic.Uint64
 
 	// The part of dropped that indicates a full link. A slow destination causes
 	// drops for itself in the qdisc, and for all viewers of its socket when it
@@ -163,7 +163,10 @@ func (b *batch) flush() {
 	if b.retransmitted > 0 {
 		b.count.retransmitted.Add(b.retransmitted)
 	}
-	b.packets, b.bytes, b.retransmitted = 0, 0, 0
+	if b.redundant > 0 {
+		b.count.redundant.Add(b.redundant)
+	}
+	b.packets, b.bytes, b.retransmitted, b.redundant = 0, 0, 0, 0
 	clear(b.messages) // release the endpoints of viewers that have left
 	b.messages, b.used = b.messages[:0], 0
 }

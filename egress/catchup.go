@@ -9,12 +9,6 @@ import (
 )
 
 const (
-	paceTick = 5 * time.Millisecond
-	// startCredit is the initial burst in bytes: ten packets, like TCP's initial window
-	// (RFC 6928).
-	startCredit = 12000
-	// maxCredit limits the sending time that a late tick may make up for.
-	maxCredit = 20 * time.Millisecond
 	// Live packets queue behind the backlog, and the catch-up is abandoned if they
 	// exceed these limits. The caller of Bind limits the backlog itself.
 	maxWaiting      = 4096
@@ -22,28 +16,36 @@ const (
 	// skipThreshold is how much media must be queued ahead of a new keyframe for the
 	// stream to skip to it.
 	skipThreshold = 500 * time.Millisecond
+	// retimedSkipThreshold replaces it for a retimed backlog, which is out of sync with the audio.
+	retimedSkipThreshold = 100 * time.Millisecond
 	// playingAfter is how long after its first video a player has settled on a mapping from
 	// timestamps to its own clock.
 	playingAfter = time.Second
-	// minSpan is the shortest media duration used to compute a bitrate.
-	minSpan = 500 * time.Millisecond
+	// The shortest media durations used to compute a bitrate, with and without a keyframe.
+	minWholeSpan, minMediaSpan = 500 * time.Millisecond, 250 * time.Millisecond
+	// packetOverhead is the size of the headers around a payload on the wire.
+	packetOverhead = wireOverhead + rtpHeader + 12 + protect.MaxOverhead
 )
 
-// catchup is the state of a stream that is sending a backlog: the unsent packets and
-// the pacing rate. It is guarded by Viewer.mu.
+// catchup holds the unsent packets of a stream that is behind: a backlog, or live packets for which
+// the link had no room. It is guarded by Viewer.mu.
 type catchup struct {
 	clockRate uint32
 	backlog   []*Packet // shared with other viewers; read-only
 	queue     []*Packet // live packets written since, sent after the backlog
+	buffer    []*Packet // the memory of queue, for reuse when that is empty
 	limit     int       // maximum packets in both
 	bytes     int       // payload bytes in both
 
-	total  int           // payload bytes ever queued
+	total  int           // bytes ever queued, with their headers
+	lead   int           // the part of total in the first frame
 	span   time.Duration // media duration ever queued
 	newest uint32        // the timestamp at which span ends
 
 	keyTS  uint32 // timestamp of the backlog's keyframe
 	replay bool   // the stream has sent that keyframe before
+	// resumes is set for a replay to a viewer that has been playing.
+	resumes bool
 	// keepsTimeline is set if the viewer is already playing or its start is retimed. Timestamps
 	// must then follow the capture times, even across skipped frames.
 	keepsTimeline bool
@@ -55,10 +57,9 @@ type catchup struct {
 	atFrameBoundary bool   // that packet ended its frame, or none was sent
 
 	running bool
-	pacing  bool // false for audio
+	isLive  bool // there was no backlog, and control is unused
+	skipped bool // the rest of the backlog was skipped
 	control rateControl
-	credit  float64 // bytes
-	filled  time.Time
 	log     *sendLog // nil without transport-wide feedback
 }
 
@@ -71,14 +72,14 @@ func newCatchup(s *Stream, backlog []*Packet) *catchup {
 		keyTS:           backlog[0].Timestamp,
 		replay:          s.isReplay(backlog[0]),
 		atFrameBoundary: true,
-		pacing:          s.kind == "video",
 	}
-	c.keepsTimeline = s.sent && !c.replay && time.Since(s.viewer.stats.FirstVideo) >= playingAfter
-	if s.retimesStart && !c.keepsTimeline && c.clockRate > 0 {
+	playing := s.sent && time.Since(s.viewer.stats.FirstVideo) >= playingAfter
+	c.keepsTimeline, c.resumes = playing && !c.replay, c.replay && s.kind == "video" && !s.isStarting(time.Now())
+	if (s.retimesStart || c.resumes) && !c.keepsTimeline && c.clockRate > 0 {
 		c.retimes, c.keepsTimeline = true, true
 	}
 	switch l := s.adaptedLink(); {
-	case !c.pacing || !s.usesTransportCC(s.current):
+	case s.kind != "video" || !s.usesTransportCC(s.current):
 	case l != nil:
 		c.log = &l.log
 		c.log.base = math.MaxInt64 // clocks have drifted since it was measured
@@ -91,16 +92,25 @@ func newCatchup(s *Stream, backlog []*Packet) *catchup {
 	return c
 }
 
-// start begins pacing. It is called once the viewer has keys.
-func (c *catchup) start(now time.Time) {
-	c.running = true
-	c.control = newRateControl(c.rate(), c.log == nil, now)
-	c.credit, c.filled = startCredit, now
+// restartLive makes c a running catch-up of the live packet p.
+func (c *catchup) restartLive(p *Packet, clockRate uint32) {
+	clear(c.queue)
+	*c = catchup{
+		clockRate: clockRate, buffer: c.buffer, limit: maxWaiting, newest: p.Timestamp, keyTS: p.Timestamp,
+		sentTS: p.Timestamp, atFrameBoundary: p.Key, keepsTimeline: true, running: true, isLive: true,
+	}
+	c.push(p)
 }
 
-// rate returns the media bitrate in bit/s.
-func (c *catchup) rate() float64 {
-	return float64(c.total) * 8 / max(c.span, minSpan).Seconds()
+// wholeRate returns the bitrate in bit/s of all that was ever queued.
+func (c *catchup) wholeRate() float64 {
+	return float64(c.total) * 8 / max(c.span, minWholeSpan).Seconds()
+}
+
+// mediaRate is like wholeRate but leaves out the first frame. That is usually a keyframe, with
+// which the result would exceed the mean rate of the stream.
+func (c *catchup) mediaRate() float64 {
+	return float64(c.total-c.lead) * 8 / max(c.span, minMediaSpan).Seconds()
 }
 
 // push queues a live packet. It returns false if the queue is full.
@@ -108,19 +118,38 @@ func (c *catchup) push(p *Packet) bool {
 	if c.len() >= c.limit || c.bytes+len(p.Payload) > maxWaitingBytes {
 		return false
 	}
-	if p.Key && c.ahead(p) > skipThreshold && !time.Now().Before(c.schedule.to) {
+	if p.Key && c.isFarBehind(p) {
 		c.skipTo(p)
 	} else {
-		c.queue = append(c.queue, p)
+		c.enqueue(p)
 	}
 	c.count(p)
 	return true
 }
 
+func (c *catchup) enqueue(p *Packet) {
+	if len(c.queue) == 0 {
+		c.queue = c.buffer
+	}
+	c.queue = append(c.queue, p)
+	if cap(c.queue) > cap(c.buffer) {
+		c.buffer = c.queue[:0]
+	}
+}
+
+// isFarBehind reports whether the stream should skip to a new keyframe.
+func (c *catchup) isFarBehind(key *Packet) bool {
+	ahead := c.ahead(key)
+	return ahead > skipThreshold || c.retimes && ahead > retimedSkipThreshold
+}
+
 // count adds a queued packet to the totals.
 func (c *catchup) count(p *Packet) {
 	c.bytes += len(p.Payload)
-	c.total += len(p.Payload)
+	c.total += len(p.Payload) + packetOverhead
+	if p.Timestamp == c.keyTS {
+		c.lead += len(p.Payload) + packetOverhead
+	}
 	if d := int32(p.Timestamp - c.newest); d > 0 && c.clockRate > 0 {
 		c.newest = p.Timestamp
 		c.span += c.duration(uint32(d))
@@ -174,8 +203,9 @@ func (c *catchup) skipTo(key *Packet) {
 			c.bytes += len(p.Payload)
 		}
 	}
+	clear(c.queue)
 	c.backlog, c.queue = nil, append(append(before, key), after...)
-	c.jumpTo = key.Seq
+	c.jumpTo, c.schedule.speed, c.skipped = key.Seq, 0, true
 }
 
 // pop removes and returns the next packet.
@@ -190,57 +220,4 @@ func (c *catchup) pop() *Packet {
 	c.bytes -= len(p.Payload)
 	c.sentTS, c.atFrameBoundary = p.Timestamp, p.Marker
 	return p
-}
-
-// fill adds the credit earned since the last call. linkRate is the pacing rate of a
-// constrained link, or 0.
-func (c *catchup) fill(now time.Time, linkRate float64) {
-	c.control.media = c.rate()
-	c.control.tick(now)
-	if linkRate > 0 {
-		c.control.rate = linkRate
-	}
-	elapsed := min(now.Sub(c.filled), maxCredit)
-	c.filled = now
-	c.credit = min(c.credit+c.control.rate/8*elapsed.Seconds(),
-		max(startCredit, c.control.rate/8*maxCredit.Seconds()))
-}
-
-// pace sends this tick's share of the backlog and of any probe. It returns false if the
-// stream no longer needs the pacer.
-func (s *Stream) pace(out *batch, now time.Time) (active bool) {
-	v := s.viewer
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.live() && s.catchup != nil && !s.awaitsKeys(now) {
-		s.catchUp(out, now)
-	}
-	s.inPacer = v.live() && (s.adaptedLink().pad(out, now) || s.catchup != nil)
-	return s.inPacer
-}
-
-// catchUp sends one tick's share of the backlog and ends the catch-up when it is empty.
-// Viewer.mu must be held and the keys set.
-func (s *Stream) catchUp(out *batch, now time.Time) {
-	c, linkRate := s.catchup, s.adaptedLink().pacingRate()
-	c.fill(now, linkRate)
-	for c.len() > 0 && (c.credit > 0 || !c.pacing) && c.isDue(now) {
-		p := c.pop()
-		if c.jumpTo != 0 && p.Seq == c.jumpTo {
-			c.jumpTo = 0
-			if c.keepsTimeline {
-				s.waitKey = true // closes the gap in sequence numbers
-			} else if s.current.open {
-				s.skip(now)
-			}
-		}
-		s.forward(out, p, now)
-		if c.replay { // the receiver buffered none of the first copy, so later steps need not make up for it
-			s.ahead = 0
-		}
-		c.credit -= float64(len(p.Payload) + rtpHeader + protect.MaxOverhead)
-	}
-	if c.len() == 0 && (c.atFrameBoundary || linkRate == 0) { // on a constrained link, keep pacing until the frame is complete
-		s.catchup = nil
-	}
 }

@@ -9,7 +9,7 @@
 //
 // # Packets
 //
-// A [Packet] is shared by all viewers and is copied only for a retransmission.
+// A [Packet] is shared by all viewers and is copied only for a retransmission or redundancy.
 // [Stream.Write] queues it. The viewer's shard dequeues video when the frame is
 // complete or after a millisecond, and audio immediately. It works in short slices:
 // audio goes ahead of video, and sources take turns (scheduler.go).
@@ -21,7 +21,13 @@
 // in a bounded queue (overflow.go). Large bursts are spread over a few milliseconds.
 //
 // A stream that is bound with a backlog sends that first (catchup.go), at a rate
-// controlled by transport-wide feedback (ratecontrol.go).
+// controlled by transport-wide feedback (ratecontrol.go). That feedback also measures the
+// link (capacity.go). The pacer (pacer.go) keeps all video within it: the backlog, live
+// packets, retransmissions (repairs.go) and FlexFEC. See ADR 97.
+//
+// A viewer that loses packets gets redundancy (redundancy.go): earlier audio with each
+// packet (red.go), and FlexFEC for video (flexfec.go). If repairs come late, its playout
+// delay grows (playout.go).
 //
 // With bandwidth adaptation (link.go), all of a viewer's video carries transport-wide
 // sequence numbers. Package adapt chooses a layer from the feedback, and the pacer sends

@@ -118,15 +118,15 @@ type checksumLog struct {
 // five seconds of audio, the only media for which browsers do not negotiate RTX.
 const checksumLogSize = 256
 
-// record stores the checksum of the packet sent with index.
-func (c *checksumLog) record(p *Packet, index uint64) {
+// record stores the checksum of the packet sent with index and that outgoing timestamp.
+func (c *checksumLog) record(p *Packet, timestamp uint32, index uint64) {
 	e := &c.entries[index%checksumLogSize]
-	e.index, e.sum = uint32(index), p.checksum()
+	e.index, e.sum = uint32(index), p.checksum()^timestamp
 }
 
 // match reports whether p is the packet sent with index. It returns false if the entry
 // has been overwritten.
-func (c *checksumLog) match(p *Packet, index uint64) bool {
+func (c *checksumLog) match(p *Packet, timestamp uint32, index uint64) bool {
 	e := &c.entries[index%checksumLogSize]
-	return e.index == uint32(index) && e.sum == p.checksum()
+	return e.index == uint32(index) && e.sum == p.checksum()^timestamp
 }

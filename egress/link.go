@@ -28,9 +28,6 @@ const (
 	// outage is the gap in arrivals after which a keyframe is cheaper than
 	// retransmitting the lost packets.
 	outage = time.Second
-	// keyframeBurst is the initial burst of a keyframe on a constrained link, as time
-	// at the pacing rate.
-	keyframeBurst = 50 * time.Millisecond
 )
 
 // link is the bandwidth adaptation state of a viewer. It is guarded by Viewer.mu.
@@ -43,6 +40,7 @@ type link struct {
 	log        sendLog     // log.start is the origin of the controller's clock
 	input      adapt.Input // feedback since the last step
 	decision   adapt.Decision
+	videoRate  int64 // of the rung in use; 0 if there is none
 	probed     int64 // bytes sent since the probe began
 	rtxType    uint8 // RTX payload type of the last source, used for padding
 }
@@ -141,6 +139,9 @@ func (l *link) step(now time.Time) (notify Allocator) {
 	in := &l.input
 	in.Now = max(in.Now, now.Sub(l.log.start))
 	in.Ladder, in.Pinned = l.allocator.Ladder(now)
+	if capacity := l.log.capacity.rate(); capacity > 0 && in.Transport.All.Packets > 0 {
+		in.Transport.Capacity = int64(max(capacity-l.video.viewer.audioRate(0), minPacingRate))
+	}
 	before, changed := l.decision, false
 	if l.share != nil {
 		l.decision, changed = l.share.step(in, now)
@@ -150,6 +151,7 @@ func (l *link) step(now time.Time) (notify Allocator) {
 	if l.trace != nil {
 		l.trace(*in, l.decision)
 	}
+	l.videoRate = rateInUse(in, l.decision.Choice)
 	*in = adapt.Input{Now: in.Now}
 	if p := l.decision.Probe; p != before.Probe && p.Rate > 0 {
 		l.probed = 0
@@ -160,6 +162,24 @@ func (l *link) step(now time.Time) (notify Allocator) {
 		return l.allocator
 	}
 	return nil
+}
+
+// step acts on the feedback so far, and returns the result of link.step. Viewer.mu must be held.
+func (v *Viewer) step(now time.Time) (notify Allocator) {
+	notify = v.link.step(now)
+	v.planRedundancy(now)
+	return notify
+}
+
+// rateInUse returns the rate of the rung that a choice selects, or 0 for no video.
+func rateInUse(in *adapt.Input, c adapt.Choice) int64 {
+	if in.Pinned {
+		c = adapt.Choice{}
+	}
+	if at := c.Position(in.Ladder); at < len(in.Ladder) {
+		return in.Ladder[at].Rate
+	}
+	return 0
 }
 
 // pad sends padding to bring the video up to the probe's rate. It returns false if no
@@ -201,9 +221,7 @@ func (l *link) pacingRate() float64 {
 // would overflow the link's queue.
 func (l *link) paceKeyframe(key *Packet, now time.Time) {
 	s := l.video
-	s.catchup = newCatchup(s, []*Packet{key})
-	s.catchup.start(now)
-	wait := max(0, l.decision.Clear-now.Sub(l.log.start))
-	s.catchup.credit = l.pacingRate() / 8 * (keyframeBurst - wait).Seconds()
-	s.startPacing()
+	s.holdBack(key)
+	wait, rate := max(0, l.decision.Clear-now.Sub(l.log.start)), s.pacingRate(now)
+	s.viewer.spare.restart(rate, rate/8*(burstTime-wait).Seconds(), s.viewer.age(now))
 }

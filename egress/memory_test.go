@@ -76,11 +76,15 @@ func TestRetransmitLog(t *testing.T) {
 		{index, 131080 * time.Millisecond, true},
 		{index, 131090 * time.Millisecond, true},
 		{index, 131100 * time.Millisecond, true},
-		{index, 131110 * time.Millisecond, false},      // maxRetransmits reached
-		{index + 256, 131110 * time.Millisecond, true}, // replaces the entry
-		{index + 256, 131119 * time.Millisecond, false},
-		{index + 256, 131120 * time.Millisecond, true},
-		{index + maxNACKAge, 131120 * time.Millisecond, true},
+		{index, 131110 * time.Millisecond, true},
+		{index, 131120 * time.Millisecond, true},
+		{index, 131130 * time.Millisecond, true},
+		{index, 131140 * time.Millisecond, true},
+		{index, 131150 * time.Millisecond, false},      // maxRetransmits reached
+		{index + 256, 131150 * time.Millisecond, true}, // replaces the entry
+		{index + 256, 131159 * time.Millisecond, false},
+		{index + 256, 131160 * time.Millisecond, true},
+		{index + maxNACKAge, 131160 * time.Millisecond, true},
 	}
 	for i, s := range steps {
 		if got := a.allow(s.index, s.at, 10*time.Millisecond); got != s.want {

@@ -3,57 +3,32 @@ package egress
 import (
 	"encoding/binary"
 	"time"
+
+	"github.com/sluicemedia/sluice/egress/adapt"
 )
 
 const (
-	// maxRetransmits limits the retransmissions of one packet. At 10% loss, three would
-	// still lose one packet in ten thousand and freeze the video every few seconds.
-	// repairBudget limits the total.
-	maxRetransmits = 6
+	// maxRetransmits limits the retransmissions of one packet. A browser asks ten times, and on a
+	// full link it may need them all. spareCapacity limits the total.
+	maxRetransmits = 10
 	// minRetransmitInterval is the minimum time between retransmissions of one packet.
 	// Half the RTT is used if that is longer, and the delay of a standing queue is added.
 	minRetransmitInterval = 10 * time.Millisecond
-	// maxNACKs limits the sequence numbers handled per RTCP packet. A datagram could
-	// list six thousand.
-	maxNACKs = 512
+	// maxRetransmitInterval limits half the RTT if a retransmission has no second copy. It is less
+	// than a browser's interval between requests, each of which is then answered.
+	maxRetransmitInterval = 80 * time.Millisecond
+	// maxNACKs limits the sequence numbers handled per RTCP packet. A browser lists up to
+	// a thousand after an outage, the oldest first, and a datagram could list six thousand.
+	maxNACKs = 1024
 	// maxNACKAge is how many packets old a NACKed sequence number may be.
 	maxNACKAge = 1 << 14
 
 	// burstLoss is the number of packets lost together that indicates a full queue
 	// rather than radio loss.
 	burstLoss = 3
-
-	// The retransmission budget grows by a share of the bytes sent and by a small
-	// amount per second.
-	repairShare   = 0.25
-	repairPerSec  = 16 << 10 // bytes
-	repairReserve = 64 << 10 // bytes, at the start
-	maxRepair     = 256 << 10
+	// Between these shares of loss in receiver reports, a link is taken to be lossy, but not full.
+	minRadioLoss, maxRadioLoss = 0.01, 0.14
 )
-
-// repairBudget limits the bytes retransmitted to one viewer.
-type repairBudget struct {
-	bytes float64
-	at    time.Time
-}
-
-func (r *repairBudget) start(now time.Time) { r.bytes, r.at = repairReserve, now }
-
-// earn credits the budget for a packet sent.
-func (r *repairBudget) earn(bytes int) {
-	r.bytes = min(r.bytes+repairShare*float64(bytes), maxRepair)
-}
-
-// spend debits a retransmission. It returns false if the budget is insufficient.
-func (r *repairBudget) spend(bytes int, now time.Time) bool {
-	r.bytes = min(r.bytes+repairPerSec*now.Sub(r.at).Seconds(), maxRepair)
-	r.at = now
-	if r.bytes < float64(bytes) {
-		return false
-	}
-	r.bytes -= float64(bytes)
-	return true
-}
 
 // retransmitLog counts the retransmissions of recent packets by index. A stream has one
 // only while packets are being lost, because it is most of the stream's memory.
@@ -63,7 +38,7 @@ type retransmitLog struct {
 }
 
 // retransmitEntry records the retransmissions of one packet in 4 bytes, because each
-// lossy viewer has hundreds. The entry's position and tag together cover 21 bits of the
+// lossy viewer has hundreds. The entry's position and tag together cover 20 bits of the
 // index, far more than maxNACKAge. The time wraps after a minute, long after the packet
 // has expired.
 type retransmitEntry struct {
@@ -72,12 +47,19 @@ type retransmitEntry struct {
 }
 
 // retransmitBits is wide enough for maxRetransmits.
-const retransmitBits = 3
+const retransmitBits = 4
 
 // attempts returns the retransmission count of a packet for which allow has just
 // returned true.
 func (a *retransmitLog) attempts(index uint64) int {
 	return int(a.entries[index%uint64(len(a.entries))].count & (1<<retransmitBits - 1))
+}
+
+// isRecent reports whether a packet was retransmitted less than gap ago.
+func (a *retransmitLog) isRecent(index uint64, at, gap time.Duration) bool {
+	e := &a.entries[index%uint64(len(a.entries))]
+	count, packet := e.count&(1<<retransmitBits-1), uint16(index/uint64(len(a.entries)))<<retransmitBits
+	return count > 0 && e.count-count == packet && time.Duration(uint16(at.Milliseconds())-e.at)*time.Millisecond < gap
 }
 
 // keepRetransmitLog is how long after the last NACK a stream keeps its retransmitLog.
@@ -105,9 +87,10 @@ func (a *retransmitLog) allow(index uint64, at, gap time.Duration) bool {
 
 // lookup identifies a NACKed packet by its source and its outgoing index.
 type lookup struct {
-	from  *binding
-	in    uint64
-	index uint64
+	from     *binding
+	in       uint64
+	index    uint64
+	isolated bool // few other packets were requested with it
 }
 
 // handleNACK retransmits the packets that a NACK requests (RFC 4585 section 6.2.1).
@@ -129,8 +112,8 @@ func (v *Viewer) handleNACK(media uint32, lost nackPairs, now time.Time) {
 			}
 		}
 		v.mu.Unlock()
-		if src := v.resend(media, batch[:n], now); src != nil {
-			src.RequestKeyframe()
+		if v.resend(media, batch[:n], now) {
+			v.RequestKeyframe()
 		}
 	}
 }
@@ -154,11 +137,11 @@ func (v *Viewer) find(media uint32, seq uint16) (lookup, bool) {
 	return lookup{from: from, in: in, index: newest - age}, true
 }
 
-// resend fetches a batch of packets from their sources and retransmits them. It returns
-// the source from which to request a keyframe, if any.
-func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) (keyframeSource Source) {
+// resend fetches a batch of packets from their sources and retransmits them. It reports
+// whether the viewer needs a keyframe instead.
+func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) (needsKeyframe bool) {
 	if len(batch) == 0 {
-		return nil
+		return false
 	}
 	var packets [32]*Packet
 	for i, l := range batch {
@@ -170,23 +153,26 @@ func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) (keyframeSo
 	defer v.mu.Unlock()
 	s := v.streamOf(media)
 	if s == nil || !v.live() {
-		return nil
+		return false
 	}
-	if c := s.catchup; c != nil && c.running && len(batch) >= burstLoss {
-		c.control.onNACK(now)
+	if len(batch) >= burstLoss {
+		s.slowBlindStart(batch[0].index, now)
 	}
+	s.fillCredit(now)
 	for i, l := range batch {
+		l.isolated = len(batch) <= burstLoss
 		switch p := packets[i]; {
 		case l.from.invalid, l.index < s.repairFrom: // it may have been invalidated since find
 		case p == nil:
-			if s.skipRepairs(l) {
-				keyframeSource = l.from.source
-			}
-		case p.Seq == l.in && len(p.Payload) <= maxPayload:
+			needsKeyframe = s.skipRepairs(l) || needsKeyframe
+		case p.Seq != l.in || len(p.Payload) > maxPayload:
+		case s.mustDeferRepair():
+			s.deferRepair(l, p, now)
+		default:
 			s.resendPacket(out, l, p, now)
 		}
 	}
-	return keyframeSource
+	return needsKeyframe
 }
 
 // skipRepairs handles a NACK for a packet that its source does not have. If that is video
@@ -256,51 +242,74 @@ func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
 		marked.Marker, p = true, &marked
 	}
 	rtx := s.rtx(l.from)
-	if !rtx && (s.checksums == nil || !s.checksums.match(p, l.index)) {
+	if !rtx && (s.checksums == nil || !s.checksums.match(p, l.from.timestamp(p), l.index)) {
 		return
 	}
-	gap := max(minRetransmitInterval, v.stats.RTT/2)
+	gap, twice := max(minRetransmitInterval, v.stats.RTT/2), rtx && s.sendsSecondCopy(l)
+	if !twice {
+		gap = min(gap, maxRetransmitInterval)
+	}
 	if v.link != nil { // a copy of a packet that is still queued would only displace others
 		gap += v.link.decision.Queue
 	}
 	if !s.retransmits.allow(l.index, now.Sub(v.start), gap) {
 		return
 	}
-	if s.kind == "video" && s.retransmits.attempts(l.index) == stuckAfter {
-		v.stats.Arrival.stuck(len(p.Payload))
+	if s.kind == "video" {
+		s.noteRepair(l, p, gap, now)
 	}
 	s.retransmit(out, l, p, now)
-	// A browser waits a noticeable 100 ms before it repeats a NACK. On a lossy link
-	// with spare capacity, a second copy avoids that.
-	if link := s.adaptedLink(); rtx && link != nil && link.decision.Lossy && v.repair.bytes > repairReserve {
+	if twice && v.spare.allowance > repairReserve && !v.spare.isFull(0) {
 		s.retransmit(out, l, p, now)
 	}
 }
 
-// retransmit sends one retransmission if the budget allows it.
+// sendsSecondCopy reports whether the link loses packets although it has room. A browser waits a
+// noticeable 100 ms before it repeats a NACK, which a second copy avoids. Viewer.mu must be held.
+func (s *Stream) sendsSecondCopy(l lookup) bool {
+	v, link := s.viewer, s.adaptedLink()
+	switch {
+	case link == nil:
+		return false
+	case link.decision.Feedback == adapt.TransportCC:
+		return link.decision.Lossy
+	}
+	return l.isolated && v.spare.rate == 0 && v.stats.LossFraction >= minRadioLoss && v.stats.LossFraction < maxRadioLoss
+}
+
+// noteRepair records what a retransmission of video says about the viewer. gap is the time since
+// an earlier one. Viewer.mu must be held.
+func (s *Stream) noteRepair(l lookup, p *Packet, gap time.Duration, now time.Time) {
+	switch attempts := s.retransmits.attempts(l.index); {
+	case attempts == 1 && !s.viewer.sendsFEC():
+		s.buffer.observe(s.lateness(l.from, p), now)
+	case attempts == 2 && s.viewer.sendsFEC(): // the first request did not wait for FlexFEC
+		s.buffer.observe(s.lateness(l.from, p)-gap, now)
+	case attempts == stuckAfter:
+		s.viewer.stats.Arrival.stuck(len(p.Payload))
+		s.noteDamage(l.index)
+	}
+}
+
+// retransmit sends one retransmission if the allowance covers it.
 func (s *Stream) retransmit(out *batch, l lookup, p *Packet, now time.Time) {
 	v := s.viewer
-	if !v.repair.spend(len(p.Payload), now) {
+	if !v.spare.spend(len(p.Payload), 0, v.age(now)) {
+		s.noteDamage(l.index)
 		return
 	}
 	h := s.header(l.from, p, l.index)
 	var size int
 	if s.rtx(l.from) {
 		h.payloadType, h.ssrc = l.from.format.RTXPayloadType, s.rtxSSRC
-		link := s.adaptedLink()
-		if link != nil && s.usesTransportCC(l.from) {
+		if s.adaptedLink() != nil && s.usesTransportCC(l.from) {
 			v.assignTransportSeq(&h)
 		}
 		size = s.transmitRTX(out, &h, l.from, p)
-		if h.hasTransport {
-			link.sent(&h, size, now)
-		}
 	} else {
-		size = s.transmit(out, &h, l.from, p, l.index)
+		size = s.transmit(out, &h, l.from, p, l.from.redundant(p, p.Redundant), l.index)
 	}
-	if s.catchup != nil {
-		s.catchup.credit -= float64(size)
-	}
+	s.account(&h, size, now)
 	v.stats.Retransmitted++
 	out.retransmitted++
 }

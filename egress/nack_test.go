@@ -165,14 +165,25 @@ func TestNACKLimits(t *testing.T) {
 		}
 		// Once the RTT is known, retransmissions are half an RTT apart.
 		v.mu.Lock()
-		v.stats.RTT = 200 * time.Millisecond
+		v.stats.RTT = 140 * time.Millisecond
 		v.mu.Unlock()
-		for range 10 { // 90 ms
+		for range 7 { // 60 ms
 			client.nack(v, videoSSRC, first+2)
 			time.Sleep(minRetransmitInterval)
 		}
 		if got := client.takeRTP(videoRTX); len(got) != 1 {
 			t.Errorf("got %d retransmissions within half a round trip, want 1", len(got))
+		}
+		// However long it is, each request of a browser is answered.
+		v.mu.Lock()
+		v.stats.RTT = 400 * time.Millisecond
+		v.mu.Unlock()
+		for range 10 { // 450 ms
+			client.nack(v, videoSSRC, first+3)
+			time.Sleep(50 * time.Millisecond)
+		}
+		if got := client.takeRTP(videoRTX); len(got) != 5 {
+			t.Errorf("got %d retransmissions on a long path, want one in every 100 ms", len(got))
 		}
 		// The log is freed after a period without NACKs.
 		time.Sleep(keepRetransmitLog + 3*time.Second)

@@ -3,6 +3,7 @@ package egress
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -35,6 +36,8 @@ type Plane struct {
 	done    atomic.Bool  // the shards must return
 	wg      sync.WaitGroup
 
+	redundancy redundancyPool
+
 	mu      sync.Mutex // guards the fields below; acquired after Viewer.mu
 	closed  bool
 	viewers map[*Viewer]struct{} // started and not stopped
@@ -50,6 +53,7 @@ type PlaneStats struct {
 	Probes         uint64 // bandwidth probes
 	Viewers        int    // started and not stopped
 	CatchingUp     int    // streams currently being paced
+	Redundant      uint64 // bytes, as in ViewerStats
 }
 
 // NewPlane starts a plane with one shard per socket. It needs at least one socket, and
@@ -68,6 +72,7 @@ func newPlane(log *slog.Logger, sockets ...PacketWriter) *Plane {
 		log:     log,
 		viewers: make(map[*Viewer]struct{}),
 	}
+	p.redundancy.limit.Store(math.MaxInt64)
 	for _, s := range sockets {
 		sh := newShard(p, s)
 		sh.socket.overflow.alone = len(sockets) == 1
@@ -154,6 +159,7 @@ func (p *Plane) Stats() PlaneStats {
 		WriteErrors:   p.count.failed.Load(),
 		Viewers:       len(p.viewers),
 		CatchingUp:    catching,
+		Redundant:     p.count.redundant.Load(),
 	}
 }
 

@@ -46,3 +46,35 @@ func TestPlayoutDelay(t *testing.T) {
 		})
 	}
 }
+
+func TestAdaptiveBuffer(t *testing.T) {
+	const ms = time.Millisecond
+	a, now := &adaptiveBuffer{id: playoutID}, time.Now()
+	for _, step := range []struct {
+		name           string
+		lateness       time.Duration
+		every, seconds int // one packet is late in every so many seconds
+		low, high      time.Duration
+	}{
+		{"a clean link", 0, 1000, 30, 0, 0},
+		{"quick repairs", 40 * ms, 1, 30, 0, 0},
+		{"outages", 2 * time.Second, 1, 30, 0, 0},
+		{"rare repairs", 250 * ms, 10, 60, 0, 0},
+		{"frequent slow repairs", 250 * ms, 1, 5, firstBuffer, firstBuffer + 5*bufferStep},
+		{"more of them", 250 * ms, 1, 40, 250 * ms, 280 * ms},
+		{"a short pause", 0, 1000, 15, 250 * ms, 280 * ms},
+		{"the slowest repairs", maxBuffer, 1, 60, maxBuffer, maxBuffer},
+		{"a clean link again", 0, 1000, 110, playoutUnit, playoutUnit},
+	} {
+		for second := range step.seconds {
+			now = now.Add(time.Second)
+			if second%step.every == step.every-1 {
+				a.observe(step.lateness, now)
+			}
+			a.adjust(now)
+		}
+		if sent := time.Duration(a.element>>12&maxPlayoutUnits) * playoutUnit; sent < step.low || sent > step.high {
+			t.Errorf("after %s: got a least delay of %v, want %v to %v", step.name, sent, step.low, step.high)
+		}
+	}
+}

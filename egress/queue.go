@@ -162,10 +162,19 @@ func (s *Stream) flushQueue(out *batch, now time.Time) {
 // must be held.
 func (s *Stream) deliver(out *batch, packets []*Packet, now time.Time) (keyframeSource Source) {
 	b := s.current
-	if b == nil {
+	if b == nil || len(packets) == 0 {
 		return nil
 	}
+	s.fillCredit(now)
 	for _, p := range packets {
+		if b.keyframes != nil && !s.passesKeyframeFilter(p, now) {
+			continue
+		}
+		if p.Key {
+			s.dropStaleRepairs(p)
+			s.endBlindStart()
+			s.fillCredit(now)
+		}
 		switch {
 		case s.catchup != nil:
 			if !s.catchup.push(p) {
@@ -175,6 +184,8 @@ func (s *Stream) deliver(out *batch, packets []*Packet, now time.Time) (keyframe
 		case !s.viewer.live():
 		case p.Key && s.adaptedLink().pacingRate() > 0:
 			s.adaptedLink().paceKeyframe(p, now)
+		case s.kind == "video" && (s.viewer.spare.isFull(0) || len(s.repairs) > 0):
+			s.holdBack(p)
 		default:
 			s.forward(out, p, now)
 		}

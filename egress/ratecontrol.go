@@ -2,16 +2,20 @@ package egress
 
 import "time"
 
-// Parameters of catch-up pacing. They meet two limits that the tests enforce: no loss
-// on a 3 Mbit/s link with a 300 ms queue, and nine seconds of backlog within 1.5 s on a
-// good link.
+// Parameters of the rate of a backlog. Tests check that it overflows no link that carries the
+// stream, and that a good link receives nine seconds of backlog within 1.5 s.
 const (
-	startRate     = 4e6  // minimum initial rate in bit/s
-	startFactor   = 2.5  // minimum initial multiple of the media rate
-	floorFactor   = 1.1  // minimum multiple of the media rate, so that the catch-up ends
+	// The first keyframe is sent at startRate in bit/s, or at startFactor times the media rate if
+	// that is higher. So is the rest, once the link has been measured and allows it.
+	startRate, startFactor = 4e6, 2.5
+	// floorFactor is the minimum multiple of the media rate. A link that does not carry that must
+	// overflow, or adaptation would not notice.
+	floorFactor = 1.05
+	blindFactor = 1.5 // initial multiple of the media rate without reports
+
 	growFast      = 1.5  // per report, in slow start
 	growSlow      = 1.08 // per report, or per four blindIntervals, after a cut
-	growBlind     = 1.15 // per blindInterval, without reports
+	growBlind     = 1.25 // per blindInterval, without reports
 	cutFactor     = 0.8  // of the acknowledged rate
 	blindInterval = 100 * time.Millisecond
 	blindAfter    = 500 * time.Millisecond // without a first report
@@ -21,21 +25,23 @@ const (
 	queueHigh = 40 * time.Millisecond // a longer delay cuts the rate
 )
 
-// rateControl sets the sending rate of one catch-up. It is a pure state machine: the
+// rateControl sets the sending rate of one backlog. It is a pure state machine: the
 // caller supplies events and times.
 //
-// With transport-wide feedback it performs a slow start. The rate grows by half with
-// each report that covers packets sent since the last change, as long as no queue
-// builds up. A queue or loss cuts it below the acknowledged rate. Without feedback the
-// rate grows over time and halves on NACKs.
+// After the keyframe, the backlog plays at its own speed until feedback has measured the link. Then
+// the rate grows by half with each report that covers packets sent since the last change, as long
+// as no queue builds up, and up to the measured capacity. A queue or loss cuts it below the
+// acknowledged rate. Without feedback the rate grows over time, and NACKs return it to the floor.
 type rateControl struct {
-	rate    float64 // bit/s
-	media   float64 // source bitrate in bit/s, which sets the floor
-	blind   bool    // there is no transport-wide feedback
-	start   time.Time
-	changed time.Time // time of the last rate change
-	reports bool      // a report has arrived, which ends blind growth
-	cut     bool      // slow start is over
+	rate     float64 // bit/s
+	opening  float64 // the rate of the keyframe
+	media    float64 // source bitrate in bit/s, which sets the floor
+	capacity float64 // what the link has for video; 0 until it is measured
+	blind    bool    // there is no transport-wide feedback
+	start    time.Time
+	changed  time.Time // time of the last rate change
+	reports  bool      // a report has arrived, which ends blind growth
+	cut      bool      // slow start is over
 }
 
 // linkReport summarizes one transport-wide feedback packet.
@@ -46,11 +52,39 @@ type linkReport struct {
 	newest         time.Time     // when the newest packet of the report was sent
 }
 
-func newRateControl(media float64, blind bool, now time.Time) rateControl {
-	return rateControl{
-		rate:  min(max(startRate, startFactor*media), maxRate),
-		media: media, blind: blind, start: now, changed: now,
+// newRateControl returns the control for a backlog that has the rate whole with its keyframe, and
+// media without.
+func newRateControl(whole, media float64, blind bool, now time.Time) rateControl {
+	c := rateControl{opening: min(max(startRate, startFactor*whole), maxRate), media: media, blind: blind, start: now}
+	c.set(0, now)
+	if blind {
+		c.set(blindFactor*media, now)
 	}
+	return c
+}
+
+// current returns the rate for the next packet, which may be part of the first keyframe.
+func (c *rateControl) current(keyframe bool) float64 {
+	if keyframe && !c.cut && c.capacity == 0 {
+		return c.opening
+	}
+	return c.rate
+}
+
+// update takes the latest measurements, and increases the rate in the absence of reports.
+func (c *rateControl) update(media, capacity float64, now time.Time) {
+	first := c.capacity == 0 && capacity > 0
+	c.media, c.capacity = media, capacity
+	switch {
+	case first && !c.cut:
+		c.set(max(c.rate, c.opening), now)
+	case c.reports, !c.blind && now.Sub(c.start) < blindAfter:
+	case c.cut && now.Sub(c.changed) >= 4*blindInterval:
+		c.set(c.rate*growSlow, now)
+	case !c.cut && now.Sub(c.changed) >= blindInterval:
+		c.set(c.rate*growBlind, now)
+	}
+	c.rate = c.limit(c.rate)
 }
 
 // observe updates the rate from a report.
@@ -75,29 +109,20 @@ func (c *rateControl) observe(r linkReport, now time.Time) {
 	}
 }
 
-// tick increases the rate in the absence of reports.
-func (c *rateControl) tick(now time.Time) {
-	switch {
-	case c.reports:
-	case !c.blind && now.Sub(c.start) < blindAfter:
-	case c.cut && now.Sub(c.changed) >= 4*blindInterval:
-		c.set(c.rate*growSlow, now)
-	case !c.cut && now.Sub(c.changed) >= blindInterval:
-		c.set(c.rate*growBlind, now)
-	}
-}
-
-// onNACK halves the rate after a burst of NACKs, unless there are reports, which are
-// more precise.
+// onNACK returns to the floor after a burst of NACKs, unless there are reports, which are
+// more precise. Nothing tells by how much the rate was too high.
 func (c *rateControl) onNACK(now time.Time) {
-	if c.reports || now.Sub(c.changed) < blindInterval && c.cut {
-		return
+	if !c.reports {
+		c.set(0, now)
+		c.cut = true
 	}
-	c.set(c.rate/2, now)
-	c.cut = true
 }
 
-func (c *rateControl) set(rate float64, now time.Time) {
-	c.rate = min(max(rate, floorFactor*c.media), maxRate)
-	c.changed = now
+func (c *rateControl) set(rate float64, now time.Time) { c.rate, c.changed = c.limit(rate), now }
+
+func (c *rateControl) limit(rate float64) float64 {
+	if c.capacity > 0 {
+		rate = min(rate, c.capacity)
+	}
+	return min(max(rate, floorFactor*c.media, minPacingRate), maxRate)
 }

@@ -51,7 +51,8 @@ func TestRateControl(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c := newRateControl(media, false, epoch)
+			c := newRateControl(media, media, false, epoch)
+			c.update(media, maxRate, epoch)
 			for i, s := range tc.steps {
 				c.observe(s.report, ms(s.at))
 				if d := c.rate - s.want; d < -1 || d > 1 {
@@ -66,49 +67,50 @@ func TestRateControlStart(t *testing.T) {
 	for _, tc := range []struct{ media, want float64 }{
 		{0, 4e6}, {0.8e6, 4e6}, {1.5e6, 4e6}, {4e6, 10e6}, {1e9, maxRate},
 	} {
-		if c := newRateControl(tc.media, true, epoch); c.rate != tc.want {
-			t.Errorf("media of %.0f bit/s: got a start at %.0f, want %.0f", tc.media, c.rate, tc.want)
+		if c := newRateControl(tc.media, tc.media, true, epoch); c.current(true) != tc.want {
+			t.Errorf("media of %.0f bit/s: got a keyframe at %.0f, want %.0f", tc.media, c.current(true), tc.want)
+		}
+	}
+}
+
+func TestRateControlWaitsForTheCapacity(t *testing.T) {
+	for _, tc := range []struct{ capacity, want float64 }{{0, 1.05e6}, {0.5e6, 1.05e6}, {1.4e6, 1.4e6}, {50e6, 4e6}} {
+		c := newRateControl(1.2e6, 1e6, false, epoch)
+		c.update(1e6, tc.capacity, epoch.Add(blindAfter-paceTick))
+		if got := c.current(false); got != tc.want {
+			t.Errorf("capacity of %.0f bit/s: got %.0f, want %.0f", tc.capacity, got, tc.want)
 		}
 	}
 }
 
 func TestRateControlWithoutReports(t *testing.T) {
+	const media = 1e6
 	run := func(c rateControl, from, to time.Duration) rateControl {
 		for at := from; at <= to; at += paceTick {
-			c.tick(epoch.Add(at))
+			c.update(media, 0, epoch.Add(at))
 		}
 		return c
 	}
-	blind := run(newRateControl(1e6, true, epoch), 0, 450*time.Millisecond)
-	if want := 4e6 * growBlind * growBlind * growBlind * growBlind; blind.rate < want-1 || blind.rate > want+1 {
-		t.Errorf("blind for 450 ms: got %.0f bit/s, want %.0f", blind.rate, want)
+	expect := func(what string, c rateControl, want float64) {
+		t.Helper()
+		if c.rate < want-1 || c.rate > want+1 {
+			t.Errorf("%s: got %.0f bit/s, want %.0f", what, c.rate, want)
+		}
 	}
+	blind := run(newRateControl(media, media, true, epoch), 0, 450*time.Millisecond)
+	expect("blind for 450 ms", blind, blindFactor*media*growBlind*growBlind*growBlind*growBlind)
 	blind.onNACK(epoch.Add(time.Second))
-	if half := 4e6 * growBlind * growBlind * growBlind * growBlind / 2; blind.rate < half-1 || blind.rate > half+1 {
-		t.Errorf("after NACKs: got %.0f bit/s, want half, %.0f", blind.rate, half)
-	}
-	after := blind.rate
-	blind.onNACK(epoch.Add(time.Second + blindInterval/2)) // the same queue, still
-	blind = run(blind, time.Second, time.Second+4*blindInterval)
-	if blind.rate < after*growSlow-1 || blind.rate > after*growSlow+1 {
-		t.Errorf("400 ms after NACKs: got %.0f bit/s, want %.0f", blind.rate, after*growSlow)
-	}
+	expect("after NACKs", blind, floorFactor*media)
+	expect("400 ms after NACKs", run(blind, time.Second, time.Second+4*blindInterval), floorFactor*media*growSlow)
 
-	quiet := run(newRateControl(1e6, false, epoch), 0, blindAfter-paceTick)
-	if quiet.rate != 4e6 {
-		t.Errorf("awaiting reports: got %.0f bit/s, want no growth before %v", quiet.rate, blindAfter)
-	}
+	quiet := run(newRateControl(media, media, false, epoch), 0, blindAfter-paceTick)
+	expect("awaiting reports", quiet, floorFactor*media)
 	quiet = run(quiet, blindAfter, blindAfter+paceTick)
-	if quiet.rate <= 4e6 {
-		t.Error("got no growth after blindAfter without reports")
-	}
+	expect("after blindAfter without reports", quiet, floorFactor*media*growBlind)
 	quiet.observe(linkReport{received: 10, newest: epoch}, epoch.Add(time.Second))
 	rate := quiet.rate
 	quiet.onNACK(epoch.Add(2 * time.Second))
-	quiet = run(quiet, 2*time.Second, 3*time.Second)
-	if quiet.rate != rate {
-		t.Errorf("a report came: got %.0f bit/s, want %.0f: neither time nor NACKs change it", quiet.rate, rate)
-	}
+	expect("after a report, which neither time nor NACKs override", run(quiet, 2*time.Second, 3*time.Second), rate)
 }
 
 func TestSendLog(t *testing.T) {

@@ -1,9 +1,11 @@
 package egress
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/maphash"
 	"slices"
+	"time"
 )
 
 const (
@@ -22,24 +24,60 @@ type Block struct {
 	Payload []byte
 }
 
-// redundant returns the redundant blocks to send with p and the bytes that they add.
+// redundant returns those of the blocks, newest first, that can be sent with p.
 // Without blocks, p is sent as plain Opus. Packets from before the binding's first are
 // excluded, because for the viewer that time belongs to another source. The result is
 // deterministic, so a retransmission is identical.
-func (b *binding) redundant(p *Packet) (blocks []Block, added int) {
+func (b *binding) redundant(p *Packet, blocks []Block) []Block {
 	if b.format.REDPayloadType == 0 {
-		return nil, 0
+		return nil
 	}
-	size := 1 // the header of the primary
-	for i, block := range p.Redundant {
-		size += blockHeader + len(block.Payload)
+	for i, block := range blocks {
 		if p.Seq-uint64(i) <= b.first || block.Age == 0 || block.Age > maxBlockAge ||
-			len(block.Payload) > maxBlockSize || size+len(p.Payload) > maxRED {
+			len(block.Payload) > maxBlockSize || addedSize(blocks[:i+1])+len(p.Payload) > maxRED {
+			return blocks[:i]
+		}
+	}
+	return blocks
+}
+
+// addedSize returns the bytes that blocks add to a packet.
+func addedSize(blocks []Block) (size int) {
+	for _, b := range blocks {
+		size += blockHeader + len(b.Payload)
+	}
+	return size + min(size, 1) // the header of the primary
+}
+
+// earlierAudio holds the last packets that a viewer was sent. It repeats only those, so no
+// muted audio can reach it.
+type earlierAudio struct {
+	from    *binding
+	packets [maxDepth]*Packet // the newest first
+	blocks  [maxDepth]Block   // reused by blocksFor
+}
+
+// blocksFor returns the blocks for the first transmission of p. onDemand reports that the viewer's
+// loss calls for more than the publisher has repeated. Viewer.mu must be held.
+func (s *Stream) blocksFor(p *Packet, now time.Time) (blocks []Block, onDemand bool) {
+	v, b := s.viewer, s.current
+	blocks = b.redundant(p, p.Redundant)
+	if v.audioDepth() == 0 || v.redundancy.earlier.from != b {
+		return blocks, false
+	}
+	e := &v.redundancy.earlier
+	own := e.blocks[:0]
+	for i, q := range e.packets[:v.audioDepth()] {
+		if q == nil || q.Seq != p.Seq-1-uint64(i) {
 			break
 		}
-		blocks, added = p.Redundant[:i+1], size
+		own = append(own, Block{Age: p.Timestamp - q.Timestamp, Payload: q.Payload})
 	}
-	return blocks, added
+	own = b.redundant(p, own)
+	if len(own) > len(blocks) && v.spare.spend(addedSize(own)-addedSize(blocks), redundancyReserve, v.age(now)) {
+		return own, true
+	}
+	return blocks, false
 }
 
 // transmitRED is like transmit for a packet with redundant blocks, which it writes
@@ -61,12 +99,45 @@ func (s *Stream) transmitRED(out *batch, h *header, f Format, blocks []Block, pr
 	return size
 }
 
-// countRedundant adds the redundant bytes of a first transmission to the counters.
-func (s *Stream) countRedundant(out *batch, p *Packet) {
-	_, added := s.current.redundant(p)
+// sentAudio counts the blocks of a first transmission, and keeps the packet if it is to be
+// repeated. The publisher's own blocks count as media. Viewer.mu must be held.
+func (s *Stream) sentAudio(out *batch, p *Packet, blocks []Block, onDemand bool) {
+	v, b := s.viewer, s.current
+	added := addedSize(blocks)
 	s.octets += uint32(added)
-	s.viewer.stats.Bytes += uint64(added)
+	if onDemand {
+		media := addedSize(b.redundant(p, p.Redundant))
+		v.countRedundant(out, added-media)
+		added = media
+	}
+	v.stats.Bytes += uint64(added)
 	out.bytes += uint64(added)
+	size := uint16(len(p.Payload) + added)
+	s.meanSize = (3*cmp.Or(s.meanSize, size) + size) / 4
+
+	if v.audioDepth() == 0 {
+		return
+	}
+	e := &v.redundancy.earlier
+	if e.from != b {
+		*e = earlierAudio{from: b}
+	}
+	if i := slices.IndexFunc(e.packets[:], func(q *Packet) bool { return q == nil || q.Seq < p.Seq }); i >= 0 {
+		copy(e.packets[i+1:], e.packets[i:])
+		e.packets[i] = p
+	}
+}
+
+// audioRate returns the rate in bit/s of the viewer's audio on the wire, with depth more blocks.
+// Viewer.mu must be held.
+func (v *Viewer) audioRate(depth int) float64 {
+	const packetsPerSecond = 50
+	s := v.Stream("audio")
+	if s == nil || s.current == nil {
+		return 0
+	}
+	size := int(s.meanSize)
+	return float64(8 * packetsPerSecond * (packetOverhead + size + depth*(blockHeader+size)))
 }
 
 // sumBlocks extends the checksum of a packet to its blocks.

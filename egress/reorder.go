@@ -43,14 +43,18 @@ func (r *reordering) jitter() time.Duration {
 }
 
 // settle returns how many packets that were sent before a time are still missing. It counts
-// each packet once.
+// each packet once, and adds it to the loss history.
 func (l *sendLog) settle(before time.Duration) (lost int) {
+	l.losses.decay(l.latest)
 	for ; l.unsettled > 0; l.unsettled-- {
 		e := l.entry(l.next - uint16(l.unsettled))
-		if l.sentAt(e) > before {
+		if at := l.sentAt(e); at > before || at == before && e.status == unreported {
 			break
 		}
-		if e.missing && !e.acked {
+		if e.status != unreported {
+			l.losses.add(e.status == missing, e.isFEC)
+		}
+		if e.status == missing && !e.isFEC {
 			lost++
 		}
 	}

@@ -24,8 +24,14 @@ func TestLostStartIsLimited(t *testing.T) {
 		{"requests sent before the replay arrived", videoSSRC, []time.Duration{300 * ms, 500 * ms, 640 * ms}, []time.Duration{300 * ms}},
 		{"replay lost too", videoSSRC, []time.Duration{40 * ms, 240 * ms}, []time.Duration{40 * ms, 240 * ms}},
 		{"late start", videoSSRC, []time.Duration{3000 * ms, 3900 * ms, 4100 * ms}, []time.Duration{3000 * ms, 4100 * ms}},
-		{"flood", videoSSRC, flood, []time.Duration{10 * ms, 70 * ms}},
-		{"after the start period", videoSSRC, []time.Duration{startPeriod + ms}, nil},
+		{"flood", videoSSRC, flood, []time.Duration{10 * ms, 70 * ms, startPeriod + 10*ms}},
+		{"a single later request", videoSSRC, []time.Duration{startPeriod + ms}, nil},
+		{"periodic requests", videoSSRC, []time.Duration{6000 * ms, 7000 * ms, 8000 * ms}, nil},
+		{
+			"repeated requests, as far apart as the keyframe is old", videoSSRC,
+			[]time.Duration{6000 * ms, 6200 * ms, 12000 * ms, 12200 * ms, 12400 * ms},
+			[]time.Duration{6200 * ms, 12400 * ms},
+		},
 		{"audio", audioSSRC, []time.Duration{40 * ms}, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -207,4 +213,25 @@ func TestRetransmissionAcrossAReplay(t *testing.T) {
 			})
 		})
 	}
+}
+
+// False feedback can pause and resume the video every few seconds.
+func TestEndOfAPauseSharesTheLimitOfReplays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLossyViewer(t, 0)
+		s, replays := l.Stream("video"), 0
+		s.OnLostStart(func() { replays++ })
+		l.play(10 * time.Second) // with one keyframe
+		for _, step := range []struct {
+			pause time.Duration
+			want  int
+		}{{time.Second, 1}, {5 * time.Second, 1}, {7 * time.Second, 2}} {
+			s.BindKeyframes(l.video, videoFormat)
+			time.Sleep(step.pause)
+			s.Bind(l.video, videoFormat, nil)
+			if replays != step.want {
+				t.Errorf("after a pause of %v, got %d replays in all, want %d", step.pause, replays, step.want)
+			}
+		}
+	})
 }

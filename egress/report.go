@@ -28,12 +28,13 @@ func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 	v.mu.Lock()
 	for _, s := range v.streams {
 		s.prune(now)
+		s.buffer.adjust(now)
 		if b := s.current; b != nil && b.open && len(due) < maxStreams {
 			due = append(due, report{s: s, from: b})
 		}
 	}
 	active = !v.stopped
-	notify := v.link.step(now) // a viewer with paused video sends no feedback to trigger a step
+	notify := v.step(now) // a viewer with paused video sends no feedback to trigger a step
 	v.mu.Unlock()
 	if notify != nil {
 		notify.Reconsider()
@@ -74,11 +75,13 @@ func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 // prune frees retransmission state that is no longer needed. Viewer.mu must be held.
 func (s *Stream) prune(now time.Time) {
 	s.past.forget(func(b *binding) bool {
-		return !b.ended.IsZero() && now.Sub(b.ended) > keepPast
+		return b != s.current && s.viewer.age(now)-b.ended > keepPast
 	})
 	if s.retransmits != nil && now.Sub(s.viewer.start)-s.retransmits.last > keepRetransmitLog {
 		s.retransmits = nil
 	}
+	s.idle = nil
+	s.forgetRetiming(now)
 }
 
 // sendReport sends a sender report for this stream alone if the clock sample is valid.
@@ -139,6 +142,9 @@ func (v *Viewer) handleReport(r receptionReport, now time.Time) {
 	s := v.streamOf(r.ssrc)
 	if s == nil {
 		return
+	}
+	if s.kind == "audio" && s.highestReported != 0 {
+		v.addReportedLoss(int32(r.highest-s.highestReported), int32((r.lost-s.lost)<<8)>>8, now)
 	}
 	if r.lost < 1<<23 { // 24 bits, signed: duplicates can make it negative
 		s.lost = r.lost

@@ -7,7 +7,7 @@ import (
 )
 
 func TestRetimedStartFollowsArrivalTimes(t *testing.T) {
-	// A keyframe arrives while the longest backlog is being sent.
+	// A keyframe arrives while the two longest backlogs are being sent.
 	for _, age := range []time.Duration{10 * time.Millisecond, time.Second, 3900 * time.Millisecond, 9 * time.Second} {
 		t.Run(age.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -32,10 +32,45 @@ func TestRetimedStartFollowsArrivalTimes(t *testing.T) {
 					}
 					previous = int64(a.packet.Timestamp)
 				}
-				if frames != cam.frame {
-					t.Errorf("got %d frames, want %d", frames, cam.frame)
+				if skips := age > 3*time.Second; frames == cam.frame == skips {
+					t.Errorf("got %d of %d frames, want all unless a keyframe arrives during the backlog", frames, cam.frame)
 				}
 			})
 		})
 	}
+}
+
+// The timestamp of a B-frame is interpolated between those of the retimed frames, which are
+// forgotten later. Without RTX, another timestamp would be encrypted with the same index.
+func TestRetransmissionWithoutRTXKeepsItsTimestamp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, v, client := start(t, gcm, defaultStreams())
+		s, source := v.Stream("video"), newTrack(90000)
+		s.RetimeStart()
+		var backlog []*Packet
+		for i := range uint64(10) {
+			p := source.packet(base+i, uint32(i)*9000, "P")
+			p.Key, p.Marker = i == 0, true
+			backlog = append(backlog, p)
+		}
+		s.Bind(source, plainFormat, backlog)
+		time.Sleep(time.Second)
+		s.Write(source.packet(base+10, 9*9000-3000, "B"))
+		first := client.takeRTP(videoSSRC)[10]
+
+		var repeated int
+		for range keepRetimed/time.Second + 2 {
+			time.Sleep(time.Second)
+			client.nack(v, videoSSRC, first.SequenceNumber)
+			for _, p := range client.takeRTP(videoSSRC) {
+				repeated++
+				if p.Timestamp != first.Timestamp {
+					t.Errorf("got the timestamp %d, want %d as before", p.Timestamp, first.Timestamp)
+				}
+			}
+		}
+		if repeated == 0 {
+			t.Error("got no retransmission, want some")
+		}
+	})
 }

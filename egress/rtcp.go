@@ -22,7 +22,7 @@ func (v *Viewer) handleRTCP(datagram []byte, now time.Time) error {
 	v.mu.Lock()
 	plain, err := v.decryptRTCP(datagram)
 	if err == nil {
-		v.keysExpected = time.Time{}
+		v.keysExpected = 0
 		err = v.processRTCP(plain, &actions, now)
 	}
 	if err != nil && !errors.Is(err, ErrClosed) {
@@ -30,7 +30,7 @@ func (v *Viewer) handleRTCP(datagram []byte, now time.Time) error {
 	}
 	var notify Allocator
 	if actions.step {
-		notify = v.link.step(now)
+		notify = v.step(now)
 	}
 	v.mu.Unlock()
 	if notify != nil {
@@ -131,11 +131,11 @@ func (v *Viewer) handleKeyframeRequest(media uint32, actions *rtcpActions, now t
 			continue
 		}
 		v.stats.KeyframeRequests++
-		if s.current != nil && i < len(actions.keyframeSources) {
+		if s.wantsKeyframes() && i < len(actions.keyframeSources) {
 			actions.keyframeSources[i] = s.current.source
 		}
 		if s.takeReplay(now, false) {
-			actions.replay = s.lostStart
+			actions.replay = s.replays.start
 		}
 		return
 	}
@@ -157,8 +157,11 @@ func (v *Viewer) handleTransportFeedback(f transportFeedback, actions *rtcpActio
 		if ok && catching {
 			s.catchup.control.observe(r, now)
 		}
-		if resync && s.current != nil && i < len(actions.keyframeSources) {
+		if resync && s.wantsKeyframes() && i < len(actions.keyframeSources) {
 			actions.keyframeSources[i] = s.current.source
+			if s.noteOutage(now) {
+				actions.replay = s.replays.start
+			}
 		}
 	}
 }

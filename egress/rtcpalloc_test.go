@@ -66,7 +66,7 @@ func repeatable(t testing.TB, profile srtp.ProtectionProfile, packets []rtcp.Pac
 	t.Helper()
 	_, v, client := startTo(t, discardSocket{}, profile)
 	s := v.Stream("video")
-	s.catchup = &catchup{running: true, pacing: true, log: &sendLog{}}
+	s.catchup = &catchup{running: true, log: &sendLog{}}
 	now := time.Now()
 	for i := range uint16(30) {
 		s.catchup.log.sent(i, 1000, now.Add(time.Duration(i)*time.Millisecond))
@@ -81,7 +81,7 @@ func repeatable(t testing.TB, profile srtp.ProtectionProfile, packets []rtcp.Pac
 		if s.retransmits != nil {
 			*s.retransmits = retransmitLog{}
 		}
-		v.repair.start(now)
+		v.spare.start()
 		v.plane.count.retransmitted.Store(0)
 		if err := v.HandleRTCP(datagram); err != nil {
 			t.Fatal(err)

@@ -32,15 +32,26 @@ type sendLog struct {
 	reference   int32 // reference time of the first report
 	lastArrival time.Duration
 	reordering  reordering
+	capacity    capacityMeter
+	losses      lossHistory
 }
 
 // sentPacket is an entry of a sendLog.
 type sentPacket struct {
-	at      uint32 // low bits of the microseconds since sendLog.start
-	size    uint16
-	acked   bool // the viewer has reported it as received
-	missing bool // it has reported it as not received, perhaps too early
+	at     uint32 // low bits of the microseconds since sendLog.start
+	size   uint16
+	status packetStatus
+	isFEC  bool
 }
+
+// packetStatus is what the viewer has reported about a packet.
+type packetStatus uint8
+
+const (
+	unreported packetStatus = iota
+	missing                 // not received, perhaps too early
+	acked
+)
 
 // sent records a packet. Sequence numbers must be consecutive.
 func (l *sendLog) sent(seq uint16, size int, now time.Time) {
@@ -64,7 +75,7 @@ func (l *sendLog) grow(seq uint16) {
 		return
 	}
 	if len(l.entries) > 0 {
-		if e := l.entry(seq); e.acked || l.latest-l.sentAt(e) > reportWait {
+		if e := l.entry(seq); e.status == acked || l.latest-l.sentAt(e) > reportWait {
 			return
 		}
 	}
@@ -105,9 +116,11 @@ func (l *sendLog) countUnacked(seq uint16, n int) (count int) {
 			}
 			seq, n = seq+uint16(gap), n-gap
 			continue
-		} else if !e.acked {
-			e.missing = true
-			count++
+		} else if e.status != acked {
+			e.status = missing
+			if !e.isFEC { // it is dropped first, which says nothing about the media
+				count++
+			}
 		}
 		seq, n = seq+1, n-1
 	}
@@ -140,16 +153,17 @@ func (l *sendLog) process(f transportFeedback, arrived func(sent, arrival time.D
 		newest time.Duration
 	)
 	fresh := !l.hasBase
-	missing := func(seq uint16, n int) { r.lost += l.countUnacked(seq, n) }
-	f.each(missing, func(seq uint16, arrival time.Duration) {
+	lost := func(seq uint16, n int) { r.lost += l.countUnacked(seq, n) }
+	f.each(lost, func(seq uint16, arrival time.Duration) {
 		e := l.find(seq)
-		if e == nil || e.acked {
+		if e == nil || e.status == acked {
 			return
 		}
 		arrival += origin
-		e.acked = true
+		e.status = acked
 		at := l.sentAt(e)
 		arrived(at, arrival, e.size)
+		l.capacity.add(seq, at, arrival, int(e.size)+wireOverhead)
 		delay := arrival - at
 		if !l.hasBase || delay < l.base {
 			l.base, l.hasBase = delay, true
@@ -163,6 +177,7 @@ func (l *sendLog) process(f transportFeedback, arrived func(sent, arrival time.D
 		newest = max(newest, at)
 		l.lastArrival = max(l.lastArrival, arrival)
 	})
+	l.capacity.endReport(l.latest)
 	l.reordering.update(&f, l.latest)
 	jitter := l.reordering.jitter()
 	if overdue := l.settle(newest - jitter); jitter > 0 {

@@ -26,7 +26,7 @@ func TestSendLogGrows(t *testing.T) {
 		for i := range 5000 {
 			l.sent(uint16(63000+i), 1200, epoch.Add(time.Duration(i)*tc.every))
 			if e := l.find(uint16(63000 + i - 50)); tc.acked && e != nil {
-				e.acked = true
+				e.status = acked
 			}
 			newest := min(i+1, minSendLog)
 			for back := range newest { // growing preserves the entries
@@ -68,7 +68,7 @@ func TestSendLogMissing(t *testing.T) {
 	for i := range 100 {
 		l.sent(uint16(65500+i), 100, epoch)
 	}
-	l.find(65510).acked = true
+	l.find(65510).status = acked
 	for _, tc := range []struct {
 		seq     uint16
 		n, want int
@@ -93,7 +93,7 @@ func TestSendLogMissing(t *testing.T) {
 func TestTransportFeedbackWithLongRuns(t *testing.T) {
 	_, v, client := startTo(t, discardSocket{}, gcm)
 	log := &sendLog{}
-	v.Stream("video").catchup = &catchup{running: true, pacing: true, log: log}
+	v.Stream("video").catchup = &catchup{running: true, log: log}
 	for i := range uint16(40) {
 		log.sent(i, 1000, epoch)
 	}

@@ -43,17 +43,21 @@ type Format struct {
 type binding struct {
 	source  Source
 	format  Format
+	delays  bool         // the source sets its own playout delay
 	invalid bool         // Forsake has disabled retransmission from this binding
 	open    bool         // the first packet was sent, and the fields below are set
 	first   uint64       // its sequence number
 	newest  uint64       // highest sequence number seen
 	offset  uint32       // outgoing minus incoming timestamp
 	overlap overlap      // frames that get a larger offset
+	retimed *retiming    // see RetimeStart; nil if no frame was retimed
 	shift   pictureShift // offset for picture IDs
 	times   sourceTimes
-	ended   time.Time // zero while bound
+	ended   time.Duration // see Viewer.age; valid once the binding is not current
 	// lastArrival is the latest Packet.Arrived of the packets sent, in Unix nanoseconds.
 	lastArrival int64
+
+	keyframes *keyframeFilter // only after BindKeyframes
 }
 
 // maxGap is the largest jump in sequence numbers that is passed on as loss; a larger
@@ -67,21 +71,28 @@ type Stream struct {
 	kind, mid     string
 	ssrc, rtxSSRC uint32
 
-	// SetPlayoutDelay changes these under Viewer.mu.
+	fecSSRC        uint32 // 0 without FlexFEC
+	fecPayloadType uint8
+
+	// SetPlayoutDelay and AdaptPlayoutDelay change these under Viewer.mu.
 	ids          extensionIDs
-	playoutDelay uint32 // see header
+	buffer       *adaptiveBuffer // nil without AdaptPlayoutDelay
+	playoutDelay uint32          // see header
 
 	retimesStart bool // see RetimeStart; guarded by Viewer.mu
 
 	// Guarded by Viewer.mu.
+	waitKey     bool // drop packets until a keyframe
 	current     *binding
-	waitKey     bool     // drop packets until a keyframe
-	catchup     *catchup // nil when live
+	catchup     *catchup // nil while no packet waits for the pacer
+	idle        *catchup // of the last live packets that waited, for reuse; may be nil
+	repairs     []repair // retransmissions that wait for the pacer, by index
 	past        history
 	used        indexWindow
 	next        uint64      // packet index after the newest one assigned
 	reached     uint64      // packet index after the newest one sent
 	rtxNext     uint64      // like next, for the RTX SSRC
+	fecNext     uint64      // and for the FlexFEC SSRC
 	sent        bool        // a packet was sent, and the fields below are set
 	payloadType uint8       // of the last binding that was opened
 	repeats     uint8       // how many more packets are sent twice; see repeatAtCodecChange
@@ -98,13 +109,13 @@ type Stream struct {
 	rtcpIndex             uint32 // SRTCP index of the last packet sent
 	lost, highestReported uint32 // cumulative loss and highest sequence number of the last receiver report
 	inPacer               bool   // the stream is in the shard's pacer
+	meanSize              uint16 // of recent audio payloads
 	retransmits           *retransmitLog
 	checksums             *checksumLog // only if NACKs are answered without RTX
 	addedMarkers          *indexWindow // the packets sent with MarkerAdded; nil before the first
 
-	lostStart  func()    // see OnLostStart
-	replays    int       // how often it was called
-	nextReplay time.Time // when it may be called again
+	replays    replayState
+	blindStart blindStart
 
 	queue queue
 }
@@ -112,12 +123,14 @@ type Stream struct {
 func newStream(v *Viewer, c StreamConfig) *Stream {
 	s := &Stream{
 		viewer: v, kind: c.Kind, mid: c.MID, ssrc: c.SSRC, rtxSSRC: c.RTXSSRC,
+		fecSSRC: c.FECSSRC, fecPayloadType: c.FECPayloadType,
 		ids: newExtensionIDs(c.Extensions),
 		// Start at a random sequence number (RFC 3550 section 5.1) in the lower half,
 		// so that a receiver that misses the first packets cannot misjudge the rollover
 		// counter (RFC 3711 section 3.3.1).
 		next:    1 + rand.Uint64N(1<<15-1), //nolint:gosec // unpredictability is not needed under SRTP
 		rtxNext: 1 + rand.Uint64N(1<<15-1), //nolint:gosec // as above
+		fecNext: 1 + rand.Uint64N(1<<15-1), //nolint:gosec // as above
 	}
 	s.reached = s.next
 	return s
@@ -132,23 +145,22 @@ func newStream(v *Viewer, c StreamConfig) *Stream {
 // The first packet continues the stream's sequence numbers without a gap, and its
 // timestamp advances by the elapsed time.
 func (s *Stream) Bind(src Source, f Format, backlog []*Packet) {
-	s.bind(src, f, backlog, len(backlog) == 0)
+	s.bind(&binding{source: src, format: f}, backlog, len(backlog) == 0)
 }
 
 // Join is like Bind for a keyframe that has just arrived and the packets after it. They
 // are sent without pacing, as if by Write.
 func (s *Stream) Join(src Source, f Format, packets []*Packet) {
-	s.bind(src, f, nil, len(packets) == 0)
+	s.bind(&binding{source: src, format: f}, nil, len(packets) == 0)
 	for _, p := range packets {
 		s.Write(p)
 	}
 }
 
-// bind implements Bind and Join. If request is set and the stream must wait for a
+// bind implements Bind, BindKeyframes and Join. If request is set and the stream must wait for a
 // keyframe, it requests one.
-func (s *Stream) bind(src Source, f Format, backlog []*Packet, request bool) {
-	now := time.Now()
-	b := &binding{source: src, format: f}
+func (s *Stream) bind(b *binding, backlog []*Packet, request bool) {
+	now, src := time.Now(), b.source
 	b.times.read(src, now)
 
 	v := s.viewer
@@ -167,15 +179,19 @@ func (s *Stream) bind(src Source, f Format, backlog []*Packet, request bool) {
 	if len(backlog) > 0 {
 		s.catchup = newCatchup(s, backlog)
 		if v.live() {
-			s.catchup.start(now)
-			s.startPacing()
+			s.startBacklog(now)
 		}
 	}
 	request = request && s.waitKey
+	lostStart, replay := s.replays.start, request && s.replays.paused && s.takeReplay(now, true)
+	s.replays.paused = b.keyframes != nil
 	v.mu.Unlock()
 	v.plane.returnBatch(out)
 	if request {
 		src.RequestKeyframe()
+	}
+	if replay {
+		lostStart()
 	}
 }
 
@@ -221,7 +237,7 @@ func (s *Stream) Unbind(src Source) {
 // endBinding ends the current binding. Viewer.mu must be held.
 func (s *Stream) endBinding() {
 	if s.current != nil {
-		s.current.ended = time.Now()
+		s.current.ended = s.viewer.age(time.Now())
 		if b := s.current; b.open {
 			s.lastMapping = timeMapping{b.times, b.offset, b.format.ClockRate}
 		}
@@ -229,7 +245,7 @@ func (s *Stream) endBinding() {
 		s.viewer.shard.scheduler.leave(s.current.source)
 		s.current = nil
 	}
-	s.catchup = nil
+	s.catchup, s.repairs = nil, nil
 }
 
 // abandon ends a catch-up early. Video resumes at the next keyframe. Viewer.mu must be
@@ -237,15 +253,6 @@ func (s *Stream) endBinding() {
 func (s *Stream) abandon() {
 	s.catchup = nil
 	s.waitKey = s.kind == "video"
-}
-
-// startPacing adds the stream to the shard's pacer if it is not there yet. Viewer.mu
-// must be held.
-func (s *Stream) startPacing() {
-	if !s.inPacer {
-		s.inPacer = true
-		s.viewer.shard.addToPacer(s)
-	}
 }
 
 // forward sends a packet of the current binding for the first time, unless it must be
@@ -299,7 +306,7 @@ func (s *Stream) jump(p *Packet) {
 // can still be retransmitted. Viewer.mu must be held.
 func (s *Stream) skip(now time.Time) {
 	before := s.current
-	before.ended = now
+	before.ended = s.viewer.age(now)
 	s.current = &binding{source: before.source, format: before.format, times: before.times}
 	s.lastAt = now // the last packet sent arrived long ago
 	s.lastMapping, s.ahead = timeMapping{}, 0
@@ -327,29 +334,27 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	}
 	s.reached = max(s.reached, index+1)
 	v, b := s.viewer, s.current
+	s.retime(p, now)
 	h := s.header(b, p, index)
-	l := s.adaptedLink()
-	if s.usesTransportCC(b) && (l != nil || s.catchup != nil && s.catchup.log != nil) {
+	if s.usesTransportCC(b) && s.sendLog() != nil {
 		v.assignTransportSeq(&h)
 	}
-	if b.format.NACK && !s.rtx(b) {
+	blocks, onDemand := s.blocksFor(p, now)
+	if b.format.NACK && !s.rtx(b) && !onDemand { // those blocks could not be repeated
 		if s.checksums == nil {
 			s.checksums = new(checksumLog)
 		}
-		s.checksums.record(p, index)
+		s.checksums.record(p, h.timestamp, index)
 	}
 	if p.MarkerAdded {
 		s.recordAddedMarker(index)
 	}
 	b.shift.observe(p)
-	size := s.transmit(out, &h, b, p, index)
-	switch {
-	case h.hasTransport && l != nil:
+	size := s.transmit(out, &h, b, p, blocks, index)
+	if l := s.adaptedLink(); l != nil && h.hasTransport {
 		l.rtxType = b.format.RTXPayloadType
-		l.sent(&h, size, now)
-	case h.hasTransport:
-		s.catchup.log.sent(h.transportSeq, size, now)
 	}
+	s.account(&h, size, now)
 
 	if !s.sent || int32(h.timestamp-s.last) > 0 {
 		s.last, s.lastAt, s.frameStart = h.timestamp, p.arrival(now).Add(b.movedBy(p)), index
@@ -357,23 +362,28 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	}
 	if p.Key { // its parameter sets may have gone ahead
 		s.keyStart = max(s.keyStart, min(s.frameStart, index))
+		s.replays.keyframe, s.replays.damaged = v.age(p.arrival(now)), false
 	}
 	b.lastArrival = max(b.lastArrival, p.Arrived.UnixNano())
 	s.sent = true
 	s.packets++
 	s.octets += uint32(len(p.Payload))
-	v.repair.earn(len(p.Payload))
+	v.spare.earn(len(p.Payload))
 	v.stats.Packets++
 	v.stats.Bytes += uint64(len(p.Payload))
 	out.packets++
 	out.bytes += uint64(len(p.Payload))
 	if s.kind != "video" {
-		s.countRedundant(out, p)
+		s.sentAudio(out, p, blocks, onDemand)
 		return
 	}
+	if index < s.next-1 { // the publisher has repaired it
+		s.buffer.observe(s.lateness(b, p), now)
+	}
+	s.protect(out, &h, p, index, now)
 	if s.repeats > 0 {
 		s.repeats--
-		s.retransmit(out, lookup{b, p.Seq, index}, p, now)
+		s.retransmit(out, lookup{from: b, in: p.Seq, index: index}, p, now)
 	}
 	v.stats.Arrival.sent(len(p.Payload))
 	if v.stats.FirstVideo.IsZero() {
@@ -381,8 +391,22 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	}
 }
 
+// account records a packet that was sent for the stream, other than padding. Viewer.mu must be held.
+func (s *Stream) account(h *header, size int, now time.Time) {
+	if s.kind == "video" {
+		s.useCredit(size, h.ssrc != s.ssrc)
+	}
+	switch l := s.adaptedLink(); {
+	case !h.hasTransport:
+	case l != nil:
+		l.sent(h, size, now)
+	default:
+		s.catchup.log.sent(h.transportSeq, size, now)
+	}
+}
+
 // header returns the RTP header for a packet of b at index. It is deterministic, so a
-// retransmission has the same header.
+// retransmission has the same header. Only with RTX can the playout delay differ.
 func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 	return header{
 		payloadType: b.format.PayloadType,
@@ -395,14 +419,14 @@ func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 		forward:     p.Extensions,
 
 		// On every packet, because the kernel splits only runs of equal size.
-		playoutDelay: s.playoutDelay,
+		playoutDelay: s.playoutElement(b, p),
 	}
 }
 
 // transmit encrypts a packet into the batch and returns its size. It copies the shared
 // payload first only if the picture IDs change.
-func (s *Stream) transmit(out *batch, h *header, b *binding, p *Packet, index uint64) (size int) {
-	if blocks, _ := b.redundant(p); len(blocks) > 0 {
+func (s *Stream) transmit(out *batch, h *header, b *binding, p *Packet, blocks []Block, index uint64) (size int) {
+	if len(blocks) > 0 {
 		return s.transmitRED(out, h, b.format, blocks, p.Payload, index)
 	}
 	v := s.viewer

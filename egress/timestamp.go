@@ -92,27 +92,31 @@ func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 		overlaps := elapsed < 0 && elapsed > -maxClockSkew // as when a publisher moves to another node
 		if s.kind == "video" && (isLayer || overlaps) && (s.catchup == nil || s.catchup.keepsTimeline) {
 			b.continueTimeline(p, s.last, elapsed)
-			s.catchup.retime(b, p, now)
+			if s.catchup.startRetiming(p, now) {
+				b.overlap = overlap{}
+			}
 		} else {
 			b.offset = s.last + s.timestampStep(elapsed, b.format.ClockRate) - p.Timestamp
+			if s.catchup != nil {
+				s.catchup.retimes = false
+			}
 		}
 	} else {
-		s.catchup.retime(b, p, now)
+		s.catchup.startRetiming(p, now)
 	}
 	b.shift = s.lastIDs.shiftFor(p)
 	s.sendReport(out, b, b.times.clock, now)
 }
 
 // overlap describes the first frames of a binding, if they were captured before the last
-// frame of the previous one or are retimed. It is zero otherwise.
+// frame of the previous one. It is zero otherwise.
 type overlap struct {
 	first uint32 // incoming timestamp of the first frame
 	ticks int32  // how far that frame is moved forward
-	speed int32  // how many times faster than real time the frames are played
 }
 
 const (
-	// overlapSpeed is the speed of frames that the viewer has seen from another source.
+	// overlapSpeed is how many times faster than real time frames are played that the viewer has seen.
 	overlapSpeed = 32
 	// maxOverlapPackets exceeds the packets of any overlap. Timestamps may wrap after it.
 	maxOverlapPackets = 1 << 16
@@ -127,21 +131,24 @@ const (
 func (b *binding) continueTimeline(p *Packet, last uint32, elapsed time.Duration) {
 	ticks := int64(math.Round(elapsed.Seconds() * float64(b.format.ClockRate)))
 	b.offset = last + uint32(ticks) - p.Timestamp
-	b.overlap = overlap{p.Timestamp, int32(max(0, 1-ticks)), overlapSpeed}
+	b.overlap = overlap{p.Timestamp, int32(max(0, 1-ticks))}
 }
 
 // timestamp returns the outgoing timestamp of a packet.
 func (b *binding) timestamp(p *Packet) uint32 {
+	if b.isRetimed(p) {
+		return b.offset + b.retimed.timestamp(p.Timestamp)
+	}
 	o := b.overlap
 	// since is slightly negative for a reordered frame, and far below that after a wrap.
 	since := int64(int32(p.Timestamp - o.first))
 	if o.ticks > 0 && p.Seq-b.first < maxOverlapPackets && since > -int64(b.format.ClockRate) {
-		return b.offset + o.first + uint32(max(since, int64(o.ticks)+since/int64(o.speed)))
+		return b.offset + o.first + uint32(max(since, int64(o.ticks)+since/overlapSpeed))
 	}
 	return b.offset + p.Timestamp
 }
 
-// movedBy returns how far the overlap moves a packet forward.
+// movedBy returns how far the overlap or the retiming moves a packet forward.
 func (b *binding) movedBy(p *Packet) time.Duration {
 	ticks := b.timestamp(p) - b.offset - p.Timestamp
 	if ticks == 0 {

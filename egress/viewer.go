@@ -26,6 +26,10 @@ type StreamConfig struct {
 	SSRC       uint32
 	RTXSSRC    uint32                  // 0 if RTX was not negotiated
 	Extensions map[ExtensionKind]uint8 // negotiated ids, 1 to 14
+	// FECSSRC and FECPayloadType describe the repair stream of FlexFEC-03. FECSSRC is 0 if that was
+	// not negotiated.
+	FECSSRC        uint32
+	FECPayloadType uint8
 }
 
 // ViewerConfig describes one WHEP session.
@@ -47,16 +51,17 @@ type Viewer struct {
 	rtpOut  protect.RTPCipher  // nil before Start and after Stop
 	rtcpOut protect.RTCPCipher // set and cleared with rtpOut
 	rtcpIn  incomingRTCP       // set and cleared with rtpOut
-	stopped bool               // permanently
-	repair  repairBudget       // limits retransmissions
+	spare   spareCapacity      // paces video, and limits what is added to it
 	loss    reportedLoss       // of the video
+	stopped bool               // permanently
 	twcc    uint16             // next transport-wide sequence number
 	reports uint16             // periodic reports so far
 	link    *link              // nil without Adapt
 	stats   ViewerStats        // except Lost, which Stats takes from the streams
 	start   time.Time          // time of Start
 
-	keysExpected time.Time // see awaitKeys
+	keysExpected time.Duration // see awaitKeys; an age
+	redundancy   *redundancy   // nil until the viewer loses packets
 }
 
 // NewViewer returns a viewer that cannot send until Start provides its keys.
@@ -116,13 +121,12 @@ func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
 			v.to = newEndpoint(v.shard.socket, addr)
 		}
 		v.start = time.Now()
-		v.repair.start(v.start)
+		v.spare.start()
 		v.awaitKeys(v.start)
 		for _, s := range v.streams {
 			switch {
 			case s.catchup != nil:
-				s.catchup.start(v.start)
-				s.startPacing()
+				s.startBacklog(v.start)
 			case s.current != nil && s.waitKey:
 				waiting = append(waiting, s.current.source)
 			}
@@ -157,17 +161,17 @@ func (v *Viewer) MoveTo(w DatagramWriter) {
 }
 
 // RequestKeyframe requests a keyframe of the bound video. Call it when packets in flight
-// were lost, as when the viewer has changed networks. Soon after the first video, it also
-// reports a lost start; see Stream.OnLostStart.
+// were lost, as when the viewer has changed networks. It may also cause a replay; see
+// Stream.OnLostStart.
 func (v *Viewer) RequestKeyframe() {
 	s, now := v.Stream("video"), time.Now()
 	v.mu.Lock()
-	if s == nil || s.current == nil || !v.live() {
+	if s == nil || !s.wantsKeyframes() || !v.live() {
 		v.mu.Unlock()
 		return
 	}
 	v.awaitKeys(now)
-	source, lostStart, replay := s.current.source, s.lostStart, s.takeReplay(now, true)
+	source, lostStart, replay := s.current.source, s.replays.start, s.takeReplay(now, true)
 	v.mu.Unlock()
 	source.RequestKeyframe()
 	if replay {
@@ -195,6 +199,7 @@ func (v *Viewer) Stop() {
 	for _, s := range v.streams {
 		s.endBinding()
 	}
+	v.reserveRedundancy(0)
 	v.rtpOut, v.rtcpOut, v.rtcpIn = nil, nil, incomingRTCP{}
 	v.plane.remove(v)
 	v.shard.viewers.Add(-1)
@@ -224,10 +229,15 @@ type ViewerStats struct {
 	RTT              time.Duration // 0 if unknown
 	FirstVideo       time.Time     // when the first video packet was sent; zero before that
 	Arrival          Arrival
+	Redundant        uint64 // bytes of FlexFEC, and of audio that is repeated because of this viewer's loss
 }
 
 // live reports whether the viewer may send. v.mu must be held.
 func (v *Viewer) live() bool { return v.rtpOut != nil }
+
+// age returns the time since Start. Keeping that instead of a time.Time saves memory in every
+// viewer. v.mu must be held.
+func (v *Viewer) age(now time.Time) time.Duration { return now.Sub(v.start) }
 
 // streamOf returns the stream of an outgoing media SSRC, nil if there is none.
 func (v *Viewer) streamOf(ssrc uint32) *Stream {

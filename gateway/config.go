@@ -113,8 +113,10 @@ type Config struct {
 
 	MaxEgress string `name:"max-egress" group:"Limits" default:"0" placeholder:"RATE" help:"Outgoing bit rate, with headers, up to which viewers are admitted, such as 900Mbit for a link of 1 Gbit/s. 0: learn it when the link is full."`
 
-	Adapt     string `name:"adapt" group:"Clients" default:"on" enum:"on,off,trace" placeholder:"MODE" help:"on: send each viewer the best video layer that its bandwidth allows, down to audio only. off: always send the best layer. trace: like on, and log every decision, about twenty lines per second per viewer."`
-	Simulcast bool   `name:"simulcast" group:"Clients" default:"true" help:"Accept all layers from a publisher that offers simulcast (RFC 8853). If false, the answer declines simulcast and the publisher sends one layer; OBS then stops if it is configured for several."`
+	Adapt string `name:"adapt" group:"Clients" default:"on" enum:"on,off,trace" placeholder:"MODE" help:"on: send each viewer the best video layer that its bandwidth allows, down to audio only. off: always send the best layer. trace: like on, and log every decision, about twenty lines per second per viewer."`
+
+	Redundancy string `name:"redundancy" group:"Clients" default:"auto" enum:"auto,off" placeholder:"MODE" help:"auto: send redundant audio and FlexFEC to each viewer that loses packets, while its link and the node have room. off: only retransmit."`
+	Simulcast  bool   `name:"simulcast" group:"Clients" default:"true" help:"Accept all layers from a publisher that offers simulcast (RFC 8853). If false, the answer declines simulcast and the publisher sends one layer; OBS then stops if it is configured for several."`
 
 	RecordDir      string        `name:"record-dir" group:"Recording" placeholder:"DIR" help:"Directory for recordings in progress and, without --record-store, for finished ones. Empty: the recordings subdirectory of --data."`
 	RecordStore    string        `name:"record-store" group:"Recording" placeholder:"URL" help:"Storage for finished recordings: s3://bucket/prefix, or https://host/bucket/prefix for a self-hosted server. Credentials come from the usual S3 sources (docs/recording.md). Empty: keep them in --record-dir."`

@@ -103,6 +103,7 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	g.media, err = listener.ListenMedia(g.http.Ports, session.Config{
 		Node: g.node.ID, URL: g.url, Media: addr, Advertise: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
 		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast, Env: cfg.Env,
+		NoRedundancy: cfg.Redundancy == "off",
 	}, g.log)
 	if err != nil {
 		return settingError("media", err)
@@ -127,6 +128,10 @@ func (g *Gateway) openRooms(context.Context) error {
 	g.whep.RoomLatency = func(name string) whep.Latency {
 		r, _ := g.node.Registry.Room(name)
 		return whep.Latency(r.Latency)
+	}
+	g.whep.IsEncrypted = func(name string) bool {
+		r, _ := g.node.Registry.Room(name)
+		return r.E2EE
 	}
 	g.roomRate = ratelimit.NewRooms()
 	g.rooms = room.New(room.Config{

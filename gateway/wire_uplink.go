@@ -28,13 +28,14 @@ func (g *Gateway) openUplink() error {
 		return err
 	}
 	g.uplink = uplink.New(uplink.Config{
-		Limit: limit, Flows: g.sfu.Flows, Log: g.log,
+		Limit: limit, Flows: g.sfu.Flows, Log: g.log, LimitRedundancy: g.media.Sessions.LimitRedundancy,
 		Traffic: func() uplink.Traffic {
-			media := g.media.Sessions.Load()
+			media, status := g.media.Sessions.Load(), g.admission.Status()
 			return uplink.Traffic{
 				Packets: media.Packets, Retransmitted: media.Retransmitted, Dropped: media.SendDrops, Payload: media.Bytes,
-				Other:  g.relay.Stats().Sent.Bytes + g.turn.RemoteBytes(),
-				FullAt: g.admission.Status().LinkFullAt,
+				Other:     g.relay.Stats().Sent.Bytes + g.turn.RemoteBytes(),
+				Redundant: media.Redundant, FullAt: status.LinkFullAt,
+				Viewers: g.media.Sessions.Census(session.RoleViewer).Connected, Room: status.Room,
 			}
 		},
 	})

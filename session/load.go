@@ -14,6 +14,7 @@ type Load struct {
 
 	Retransmitted uint64 // the part of Packets that was sent again
 	Bytes         uint64 // payload of the other Packets
+	Redundant     uint64 // bytes of redundancy, which is not part of Packets or Bytes
 }
 
 // Load returns the current load on the media path.
@@ -23,7 +24,14 @@ func (t *Table) Load() Load {
 	return Load{
 		Busy: l.Busy, Delay: l.Delay, Packets: st.Packets + st.Retransmitted, SendDrops: l.Dropped,
 		ReceiveDrops: receiveDrops, SharedDrops: l.SharedDrops + sharedDrops, Backlog: l.Backlog,
-		Retransmitted: st.Retransmitted, Bytes: st.Bytes,
+		Retransmitted: st.Retransmitted, Bytes: st.Bytes, Redundant: st.Redundant,
+	}
+}
+
+// LimitRedundancy calls [egress.Plane.LimitRedundancy], unless Config.NoRedundancy is set.
+func (t *Table) LimitRedundancy(rate int64) {
+	if !t.cfg.NoRedundancy {
+		t.plane.LimitRedundancy(rate)
 	}
 }
 

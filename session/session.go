@@ -48,6 +48,8 @@ type Config struct {
 	// LenientPatch accepts a PATCH without If-Match as a trickle if it has the current
 	// ICE credentials.
 	LenientPatch bool
+	// NoRedundancy keeps FlexFEC out of answers, and gives viewers no redundancy for their loss.
+	NoRedundancy bool
 	// Timeouts; zero means the default.
 	ConnectTimeout time.Duration // from the 201 response until DTLS completes; default 40 s (RFC 8863)
 	ConsentTimeout time.Duration // silence that ends a session; default 30 s

@@ -110,6 +110,9 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 		return nil, errors.Join(err, m.Abandon())
 	}
 	t.plane = egress.NewPlane(log, m.Writers()...)
+	if cfg.NoRedundancy {
+		t.plane.LimitRedundancy(0)
+	}
 	t.viewerGroup = transport.NewViewerGroup(shared, t.plane)
 	every := min(cfg.ConnectTimeout, cfg.ConsentTimeout, t.viewerGroup.HandshakeTimeout) / 8
 	t.wheel = newWheel(max(slotTime, min(every, time.Second)))
@@ -155,6 +158,9 @@ func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 	data := t.acceptData(s, offer, setup.Remote)
 	s.setRemoteDescription(offer)
 	s.from, s.diagnose = setup.Remote, setup.Diagnose
+	if !t.cfg.NoRedundancy {
+		offer.AcceptFEC()
+	}
 	config := t.viewerGroup.NewAnswerConfig(setup.Prefer)
 	answer, sections, active, err := offer.AnswerViewer(config)
 	if err != nil {

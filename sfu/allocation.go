@@ -25,6 +25,8 @@ type allocation struct {
 	cause  LayerCause // cause of the pending layer change; "" means the publisher
 	level  allocationLevel
 	layer  Layer // the layer that the viewer receives
+
+	keyframes keyframeFeed
 }
 
 // allocationLevel classifies how much of the available video a viewer's link allows.
@@ -115,8 +117,9 @@ func (a *allocation) rebalance(now time.Time) {
 // assignment is the video allocated to a viewer.
 type assignment struct {
 	rendition
-	paused    bool // no video is sent for now
-	downgrade bool // the link cannot carry the viewer's current track
+	paused    bool   // the link carries no layer
+	downgrade bool   // the link cannot carry the viewer's current track
+	keyframes *Track // the layer whose keyframes a paused viewer gets; may be nil
 }
 
 // allocate returns the best rendition that the link can carry, up to top.
@@ -141,6 +144,9 @@ func (a *allocation) allocate(top ceiling, now time.Time) assignment {
 	switch at := from + a.choice.Position(l.rungs[from:]); {
 	case a.choice.Paused():
 		g.paused = true
+		if n := len(l.renditions); n > 0 && !a.shared { // in a budget, other sessions need the room
+			g.keyframes = l.renditions[n-1].track
+		}
 	case at < len(l.renditions):
 		g.rendition, g.downgrade = l.renditions[at], at > from && cur.track != nil && cur.track.claim == best.claim && l.indexOf(cur.track) < l.indexOf(l.renditions[at].track)
 	case cur.track != nil && slices.Contains(top.options.layers, cur.track): // all layers are inactive: keep the current one
@@ -156,6 +162,10 @@ func (a *allocation) apply(g assignment, mode switchMode, now time.Time) {
 		v.track.detach(v.slot)
 		v.bound, v.slot, v.held = false, nil, true
 	}
+	if a.keyframes.track != nil && !g.paused {
+		mode = switchAfterPause
+	}
+	a.keyframes.set(g.keyframes, a.stream, v)
 	if a.shared && a.choice.Limited && v.track == nil && g.track != nil {
 		v.held = true // a full link has no room for a backlog, so wait for a keyframe
 	}

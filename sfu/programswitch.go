@@ -25,6 +25,7 @@ const (
 	switchAsJoin     switchMode = iota // like a new viewer
 	switchAtKeyframe                   // at a keyframe that has just arrived
 	switchFromCache                    // at the cached keyframe, regardless of its age
+	switchAfterPause                   // from the cache if the viewer may have it, or else at the next keyframe
 	switchAtOnset                      // audio, at the beginning of speech if that is recent
 )
 

@@ -1,6 +1,6 @@
 package sfu
 
-// lostStart handles a viewer that discarded its first video packets. It is
+// lostStart handles a viewer that cannot decode its video. It is
 // called from the media socket's read loop, which must not wait for the locks.
 func (s *Subscription) lostStart() {
 	r := s.room

@@ -360,6 +360,7 @@ func (s *sink) move(t *Track, mode switchMode, rs *Rooms, now time.Time) {
 		switch {
 		case s.ready(t, now):
 			mode = switchAtKeyframe
+		case mode == switchAfterPause:
 		case s.held && t.hasCheapBacklog(now):
 			mode = switchFromCache
 		default:
@@ -385,6 +386,8 @@ func (s *sink) move(t *Track, mode switchMode, rs *Rooms, now time.Time) {
 		s.slot = t.joinAtOnset(s.out, f, now)
 	case mode == switchAtKeyframe:
 		s.slot = t.join(s.out, f)
+	case mode == switchAfterPause:
+		s.slot = t.resume(s.out, f)
 	default:
 		s.slot = t.attach(s.out, f, from, mode == switchFromCache)
 	}

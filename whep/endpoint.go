@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/pion/webrtc/v4"
+
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
@@ -32,6 +34,9 @@ type Endpoint struct {
 	// RoomLatency returns the latency for the viewers of a room that ask for none and have no
 	// budget. A nil function or an invalid result means LatencyAuto.
 	RoomLatency func(room string) Latency
+	// IsEncrypted, if not nil, reports whether a room's media is encrypted end to end. Its viewers
+	// get no redundant audio, because a page decrypts a packet before the browser unpacks it.
+	IsEncrypted func(room string) bool
 	// AdmitRate, if not nil, is called before a viewer resumes audio or video, with its
 	// [sfu.Rooms.ExpectedRate] without and with that media. PostLayer returns its error.
 	AdmitRate func(labels session.Labels, from, to int64) error
@@ -180,8 +185,12 @@ func (e *Endpoint) open(
 		v.retimesStart.Store(req.latency.retimesStart(req.query, sections))
 		// A resumed session keeps the publisher's timestamps, by which the player finds the frame
 		// that its old session shows.
-		req.latency.apply(media.Stream("video"), v.retimesStart.Load() && !req.query.resumed)
-		sub.Start(sink("audio", media, sections), sink("video", media, sections))
+		req.latency.apply(media.Stream("video"), req.query, v.retimesStart.Load() && !req.query.resumed)
+		audio := sink("audio", media, sections)
+		if audio != nil && e.IsEncrypted != nil && e.IsEncrypted(setup.Labels.Room) {
+			withoutRED(audio)
+		}
+		sub.Start(audio, sink("video", media, sections))
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return profile.diagnose(sub, now) }
 	setup.Closed = func(session.Cause) { cleanup() }
@@ -206,4 +215,14 @@ func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.
 		}
 	}
 	return nil
+}
+
+// withoutRED makes a sink receive plain Opus.
+func withoutRED(s *sfu.Sink) {
+	negotiated := s.Format
+	s.Format = func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+		f, ok := negotiated(c)
+		f.REDPayloadType = 0
+		return f, ok
+	}
 }

@@ -15,7 +15,7 @@ type Latency string
 
 // The values of Latency, and of the query parameter "latency" of a POST.
 const (
-	LatencyAuto   Latency = "auto"   // the player decides, or the publisher's playout delay does
+	LatencyAuto   Latency = "auto"   // the player's buffer, which grows on a lossy link, or the publisher's playout delay
 	LatencyLowest Latency = "lowest" // each frame is shown as soon as it is decoded
 	LatencySmooth Latency = "smooth" // the player keeps a longer buffer against jitter
 )
@@ -78,11 +78,16 @@ func (l Latency) retimesStart(q offerQuery, sections []session.ViewerSection) bo
 }
 
 // apply sets up a viewer's video stream, which may be nil.
-func (l Latency) apply(video *egress.Stream, retime bool) {
-	if retime && video != nil {
+func (l Latency) apply(video *egress.Stream, q offerQuery, retime bool) {
+	if video == nil {
+		return
+	}
+	if retime {
 		video.RetimeStart()
 	}
-	if least, most, ok := l.playoutDelay(); ok && video != nil {
+	if least, most, ok := l.playoutDelay(); ok {
 		video.SetPlayoutDelay(least, most)
+	} else if q.budget == "" { // in a call, delay is worse than a short freeze
+		video.AdaptPlayoutDelay()
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pion/webrtc/v4"
+
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
@@ -45,7 +47,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 		ID:     e.Sessions.NewID(),
 		Labels: labels,
 		Remote: session.RemoteAddr(r),
-	})
+	}, r.UserAgent())
 	if err != nil {
 		return err
 	}
@@ -60,7 +62,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 // admitAndOpen waits for an admission slot and opens a session for an offer. It
 // releases the slot before the response is written, so that a slow reader cannot block
 // other clients.
-func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.PublisherSetup) (*session.Session, error) {
+func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.PublisherSetup, agent string) (*session.Session, error) {
 	release, err := e.Sessions.Admit(ctx, session.RolePublisher)
 	if err != nil {
 		return nil, err
@@ -73,7 +75,7 @@ func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.
 	if err := e.Sessions.CheckPublish(offer); err != nil {
 		return nil, err
 	}
-	return e.open(offer, setup) //nolint:contextcheck // the session outlives the request
+	return e.open(offer, setup, retransmitsAudio(agent)) //nolint:contextcheck // the session outlives the request
 }
 
 // expectedCodec returns the MIME type that the answer selects for a kind of media, which is the
@@ -90,8 +92,8 @@ func expectedCodec(offer *session.Offer, kind string) string {
 }
 
 // open claims the publication and opens a session whose lifetime is tied to the
-// claim's.
-func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*session.Session, error) {
+// claim's. With requestsAudio, lost audio is requested whatever the offer says.
+func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requestsAudio bool) (*session.Session, error) {
 	var s *session.Session
 	opened := make(chan struct{}) // closed once s has its final value
 	defer close(opened)
@@ -133,9 +135,13 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return session.Cause(claim.Diagnose(now)) }
 	setup.Track = func(in *session.IncomingTrack) {
+		codec := in.Codec
+		if requestsAudio && in.Kind == "audio" {
+			codec.RTCPFeedback = append(slices.Clip(codec.RTCPFeedback), webrtc.RTCPFeedback{Type: "nack"})
+		}
 		track, err := claim.AddTrack(sfu.TrackConfig{
 			Kind:       in.Kind,
-			Codec:      in.Codec,
+			Codec:      codec,
 			SSRC:       in.SSRC,
 			RID:        in.RID,
 			Extensions: in.Extensions,

@@ -191,7 +191,7 @@ func (b *Budget) probe(m *Member, now time.Duration, total int64) {
 // continueProbing evaluates the current probe and starts the next or ends the series.
 func (b *Budget) continueProbing(in *Input) (changed bool) {
 	p, m := &b.prober, b.probing
-	result := p.observe(in)
+	result := p.observe(in, 0)
 	if result == pending {
 		return false
 	}

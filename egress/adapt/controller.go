@@ -11,9 +11,10 @@ const (
 	// hysteresis.
 	headroom = 108
 	// Video is paused when the link has carried less than pauseBelow per cent of the lowest rung
-	// for pauseAfter.
-	pauseBelow = 85
-	pauseAfter = time.Second
+	// for pauseAfter, or has been saturated for saturatedPause windows in a row.
+	pauseBelow     = 85
+	pauseAfter     = time.Second
+	saturatedPause = 2
 	// urgentTime is how long a Choice stays Urgent. settleTime is how long after a
 	// change loss is attributed to the previous rung.
 	urgentTime, settleTime = 2 * time.Second, 2500 * time.Millisecond
@@ -23,6 +24,8 @@ const (
 	// A rung that must be left within trialTime is blocked, twice as long each time.
 	trialTime          = 20 * time.Second
 	minBlock, maxBlock = 30 * time.Second, time.Minute
+	// Without the lowest rung there is no motion at all, so its trial and its first block are shorter.
+	lowestTrialTime, minLowestBlock = 5 * time.Second, 4 * time.Second
 	// blindHold is how long to wait before trying the next rung for a viewer that
 	// cannot be probed.
 	blindHold = 8 * time.Second
@@ -46,8 +49,10 @@ type Controller struct {
 	changed                 time.Duration // time of the last rung change
 	urgent, clear           time.Duration // end of Choice.Urgent; Decision.Clear
 	starved, starvedLast    time.Duration // first and last time that the link was too slow for any video
+	starvedFrom             count         // the estimator's total at the first
 	blocked                 uint64        // ID of a blocked rung; those above it are blocked too
 	blockTime, blockedUntil time.Duration
+	blockedCapacity         int64 // Transport.Capacity when it was blocked
 }
 
 // Step processes an Input and returns the new Decision. Input.Now must not decrease
@@ -157,7 +162,13 @@ func (c *Controller) down(in *Input, at int, found limit) {
 		c.up(in, at) // the probe itself filled the link
 		return
 	}
-	c.prober.pause(in.Now, c.prober.hold)
+	c.holdProbes(in.Now, c.prober.hold)
+	// Retransmissions can keep a queue full whose link delivers as much as the rung's rate. A queue
+	// that is older than the rung may still be draining.
+	busy := c.estimator.busyFor(in.Now)
+	if at < lowest && busy >= drainAfter && busy < in.Now-c.changed {
+		found.rate = min(found.rate, percent(rate, drainRate))
+	}
 	switch {
 	case found.rate >= rate:
 	case at < lowest:
@@ -181,14 +192,22 @@ func (c *Controller) down(in *Input, at int, found limit) {
 // affect only large packets, and transport-wide feedback, because nothing else shows
 // when to resume.
 func (c *Controller) shouldPause(now time.Duration, found limit, lowest int64) bool {
-	if found.cause != Congestion || c.feedback() != TransportCC || found.rate >= percent(lowest, pauseBelow) {
+	if found.cause != Congestion || c.feedback() != TransportCC {
+		return false
+	}
+	if c.estimator.saturatedWindows >= saturatedPause {
+		return true
+	}
+	if found.rate >= percent(lowest, pauseBelow) {
 		return false
 	}
 	if c.starvedLast == 0 || now-c.starvedLast > pauseAfter {
-		c.starved = now
+		c.starved, c.starvedFrom = now, c.estimator.total
 	}
 	c.starvedLast = now
-	return now-c.starved >= pauseAfter
+	// With jitter, single findings can be low although the link has carried the video between them.
+	carried := c.estimator.total.since(c.starvedFrom).rate()
+	return now-c.starved >= pauseAfter && (carried < percent(lowest, pauseBelow) || carried < audioRate)
 }
 
 // blockIfFailed blocks a rung that failed its trial. A link that fell to less than half
@@ -196,9 +215,16 @@ func (c *Controller) shouldPause(now time.Duration, found limit, lowest int64) b
 func (c *Controller) blockIfFailed(in *Input, at int, found limit) {
 	rung := in.Ladder[at]
 	fallen := found.cause == Congestion && c.feedback() == TransportCC && found.rate < rung.Rate/2
-	if c.choice.Cause == Recovered && in.Now-c.changed < trialTime && !fallen {
-		c.blockTime = min(max(2*c.blockTime, minBlock), maxBlock)
-		c.blocked, c.blockedUntil = rung.ID, in.Now+c.blockTime
+	trial, least := trialTime, minBlock
+	if at == len(in.Ladder)-1 {
+		trial, least = lowestTrialTime, minLowestBlock
+		if c.blocked != rung.ID { // the failures of a better rung do not count
+			c.blockTime = 0
+		}
+	}
+	if c.choice.Cause == Recovered && in.Now-c.changed < trial && !fallen {
+		c.blockTime = min(max(2*c.blockTime, least), maxBlock)
+		c.blocked, c.blockedUntil, c.blockedCapacity = rung.ID, in.Now+c.blockTime, in.Transport.Capacity
 	}
 }
 
@@ -206,6 +232,9 @@ func (c *Controller) blockIfFailed(in *Input, at int, found limit) {
 // followed by a single rung change.
 func (c *Controller) up(in *Input, at int) {
 	p, best, rate := &c.prober, 0, rateAt(in.Ladder, at)
+	if c.blockedCapacity > 0 && in.Transport.Capacity > percent(c.blockedCapacity, firstStep) { // the link has changed
+		c.blockedUntil = 0
+	}
 	if in.Now < c.blockedUntil {
 		best = indexOf(in.Ladder, c.blocked) + 1
 	}
@@ -219,7 +248,7 @@ func (c *Controller) up(in *Input, at int) {
 			c.move(in, at-1, Recovered)
 		}
 	case p.probe == Probe{}:
-		if in.Transport.All.Packets > 0 && c.estimator.busy {
+		if in.Transport.All.Packets > 0 && c.estimator.standing() > c.estimator.jitter() {
 			p.next = max(p.next, in.Now+queueHold)
 		}
 		if in.Now >= p.next {
@@ -233,20 +262,24 @@ func (c *Controller) up(in *Input, at int) {
 // continueProbing evaluates the current probe and starts the next or ends the series.
 func (c *Controller) continueProbing(in *Input, at, best int, goal int64) {
 	p := &c.prober
-	result := p.observe(in)
+	result := p.observe(in, c.estimator.jitter())
 	if result == pending {
 		return
 	}
 	if result != failed || p.proven > c.known {
 		c.known, c.knownAt, c.constrained = p.proven, in.Now, result == queued
 	}
-	switch to := max(best, bestFit(in.Ladder, p.proven)); {
+	fit := bestFit(in.Ladder, p.proven)
+	if lowest := len(in.Ladder) - 1; p.proven >= in.Ladder[lowest].Rate { // it needs no headroom, because the alternative is no motion
+		fit = min(fit, lowest)
+	}
+	switch to := max(best, fit); {
 	case to > best && result == passed && p.target < min(goal, maxProbe):
 		p.start(in.Now, min(goal, percent(max(p.proven, percent(p.target, 75)), nextStep)), c.estimator.background)
 	case to < at && (!c.choice.Paused() || result == passed || p.proven >= audioRate):
 		c.move(in, to, Recovered)
 	default:
-		p.pause(in.Now, 2*p.hold)
+		c.holdProbes(in.Now, 2*p.hold)
 	}
 }
 
@@ -255,7 +288,16 @@ func (c *Controller) move(in *Input, to int, cause Cause) {
 	if to < len(in.Ladder) {
 		c.choice.Rung = in.Ladder[to]
 	}
-	c.prober.pause(in.Now, 0)
+	c.holdProbes(in.Now, 0)
+}
+
+// holdProbes delays the next series. Most pauses are due to a brief dip, and a probe cannot freeze
+// paused video. So the wait is then a part of the time for which the pause has lasted.
+func (c *Controller) holdProbes(now, hold time.Duration) {
+	c.prober.pause(now, hold)
+	if c.choice.Paused() {
+		c.prober.next = now + min(max((now-c.changed)/4, queueHold), maxHold)
+	}
 }
 
 func (c *Controller) feedback() Feedback {

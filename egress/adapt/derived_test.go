@@ -152,7 +152,7 @@ func TestWeakLinkTakesNewPublishersRung(t *testing.T) {
 			sleep(100*ms + delay)
 			w.derive("t360", middle, 700)
 			w.derive("t180", low, 200)
-			w.want("takeover", v.watch(8*second), 1500*ms, 1500*ms, low)
+			w.want("takeover", afterPause(v.watch(8*second)), 1500*ms, 1500*ms, low)
 		})
 	}
 }

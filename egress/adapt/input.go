@@ -47,6 +47,8 @@ type Transport struct {
 	Lost  int64 `json:"lost,omitempty"` // packets
 	// Jitter is by how much packets have recently overtaken each other.
 	Jitter time.Duration `json:"jitter,omitempty"`
+	// Capacity is the rate for video that the spacing of packets suggests, or 0. It is only a hint.
+	Capacity int64 `json:"capacity,omitempty"`
 }
 
 // Span summarizes a set of received packets. Arrival times are on the viewer's clock.

@@ -32,6 +32,14 @@ func (w *simulation) want(what string, v gatewaytest.Viewing, within, freeze tim
 	}
 }
 
+// afterPause removes the single keyframes that a viewer gets until its video resumes.
+func afterPause(v gatewaytest.Viewing) gatewaytest.Viewing {
+	for len(v.Frames) > 1 && (v.Frames[1].Number != v.Frames[0].Number+1 || v.Frames[1].Layer != v.Frames[0].Layer) {
+		v.Frames = v.Frames[1:]
+	}
+	return v
+}
+
 func TestDownAndUp(t *testing.T) {
 	for _, c := range []struct {
 		fast, slow    int
@@ -150,7 +158,7 @@ func TestAudioOnlyFallback(t *testing.T) {
 				if !v.reception().Paused || v.Diagnose(time.Now()) != sfu.PoorLink || w.rooms.Stats().Paused != 1 {
 					w.Errorf("got %+v, %q", v.reception(), v.Diagnose(time.Now()))
 				}
-				w.want("back", v.watchOver(constrained(5000), 12*second), 10*second, 10*second, high)
+				w.want("back", afterPause(v.watchOver(constrained(5000), 12*second)), 10*second, 10*second, high)
 				w.mu.Lock()
 				defer w.mu.Unlock()
 				off, on := w.events[len(w.events)-2], w.events[len(w.events)-1]
@@ -160,6 +168,35 @@ func TestAudioOnlyFallback(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A layer that failed soon after its return is blocked for half a minute, unless the link has changed.
+func TestWiderLinkEndsTheBlockOfALayer(t *testing.T) {
+	simulate(t, simulcast(), func(w *simulation) {
+		v := w.addViewer(constrained(1800))
+		v.watch(5 * second)
+		for range 2 {
+			w.want("wide", v.watchOver(constrained(5000), 12*second), 10*second, second, middle, high)
+			v.watchOver(constrained(1800), 5*second)
+		}
+	})
+}
+
+func TestPausedViewerGetsKeyframes(t *testing.T) {
+	simulate(t, []*gatewaytest.Encoder{gatewaytest.FakeEncoder("", high, 2500)}, func(w *simulation) {
+		v := w.addViewer(constrained(5000))
+		v.watch(3 * second)
+		v.watchOver(constrained(900), 5*second)
+		audioPackets, requests := v.audioPackets.Load(), w.encoders[0].Requests.Load()
+		seen := v.watch(20 * second)
+		if len(seen.Frames) > 10 || seen.Freeze() > 2500*ms || !v.reception().Paused {
+			w.Errorf("got %d frames, up to %v apart, and %+v, want a paused viewer with each keyframe", len(seen.Frames), seen.Freeze(), v.reception())
+		}
+		if heard := v.audioPackets.Load() - audioPackets; heard < 995 || w.encoders[0].Requests.Load() != requests {
+			w.Errorf("got %d of 1000 packets of audio and %d keyframe requests, want all and none", heard, w.encoders[0].Requests.Load()-requests)
+		}
+		w.want("back", afterPause(v.watchOver(constrained(5000), 12*second)), 10*second, 10*second, high)
+	})
 }
 
 // Low-rate video in a full queue is paused, because it displaces audio.

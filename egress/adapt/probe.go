@@ -59,8 +59,8 @@ const (
 )
 
 // observe processes feedback. It returns pending until the probe's feedback is
-// complete.
-func (p *prober) observe(in *Input) outcome {
+// complete. jitter is the delay that the link may add without reordering packets.
+func (p *prober) observe(in *Input, jitter time.Duration) outcome {
 	s := &p.arrived
 	s.join(&in.Transport.Probe)
 	p.jitter = max(p.jitter, in.Transport.Jitter)
@@ -71,7 +71,7 @@ func (p *prober) observe(in *Input) outcome {
 	if in.Now < p.complete {
 		return pending
 	}
-	sending, arriving := s.LastSent-s.FirstSent, s.LastArrived-s.FirstArrived-p.jitter
+	sending, arriving := s.LastSent-s.FirstSent, s.LastArrived-s.FirstArrived-max(p.jitter, jitter)
 	rate := rateOf(s.Bytes-s.FirstBytes, max(sending, arriving, probeTime*3/4))
 	if arriving-sending >= queueGrowth*3/2 {
 		p.proven = rate

@@ -59,6 +59,7 @@ type Direction struct {
 	inBurst bool
 	idleAt  time.Time // when the rate limiter will have sent its queue
 	burstAt time.Time // when the current stall ends
+	heldTo  time.Time // see Hold
 	queue   packetQueue
 	seq     uint64
 	counts  Counts
@@ -87,6 +88,13 @@ func (d *Direction) Set(i Impairment) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.imp = i
+}
+
+// Hold keeps the packets that enter from now on for a time, and then releases them in order.
+func (d *Direction) Hold(length time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.heldTo = time.Now().Add(length)
 }
 
 // Counts returns the direction's counters.
@@ -150,6 +158,9 @@ func (d *Direction) schedule(n int, now time.Time) (Fate, time.Time) {
 	if i.Down || d.inBurst || i.Loss > 0 && d.rng.Float64() < i.Loss {
 		d.counts.Lost++
 		return Lost, now
+	}
+	if now.Before(d.heldTo) {
+		now = d.heldTo
 	}
 	at := now
 	if i.Rate > 0 {

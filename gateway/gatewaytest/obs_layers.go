@@ -67,5 +67,7 @@ func (i selectiveNACK) BindLocalStream(info *interceptor.StreamInfo, w intercept
 	if !slices.Contains(i.ssrc[:], info.SSRC) {
 		return w
 	}
-	return i.Interceptor.BindLocalStream(info, w)
+	withNACK := *info // OBS retransmits audio too, although its offer does not say so
+	withNACK.RTCPFeedback = []interceptor.RTCPFeedback{{Type: "nack"}}
+	return i.Interceptor.BindLocalStream(&withNACK, w)
 }

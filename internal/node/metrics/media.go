@@ -54,11 +54,12 @@ func Sessions(table *session.Table) Source {
 		Counter(out, "sluice_rtp_out_packets_total", "RTP packets sent to viewers, without retransmissions.", e.Packets)
 		Counter(out, "sluice_rtp_out_bytes_total", "Payload bytes sent to viewers, without retransmissions.", e.Bytes)
 		Counter(out, "sluice_rtp_out_retransmitted_total", "Packets retransmitted to viewers.", e.Retransmitted)
+		Counter(out, "sluice_rtp_out_redundant_bytes_total", "Bytes of FlexFEC and redundant audio sent to viewers because of their loss.", e.Redundant)
 		Counter(out, "sluice_rtp_out_dropped_total", "Packets to viewers dropped because the socket, the link or the viewer's connection stayed full.", e.Dropped)
 		Counter(out, "sluice_rtp_out_oversize_total", "Packets not sent to viewers because they exceed the maximum packet size.", e.Oversize)
 		Counter(out, "sluice_rtp_out_errors_total", "Datagrams to viewers that could not be written.", e.WriteErrors)
 		Gauge(out, "sluice_egress_viewers", "Viewers that are receiving media.", e.Viewers)
-		Gauge(out, "sluice_egress_catching_up", "Streams that are receiving their first frames from the keyframe cache.", e.CatchingUp)
+		Gauge(out, "sluice_egress_catching_up", "Streams that are being paced: from the keyframe cache, or because their link is narrow.", e.CatchingUp)
 		Counter(out, "sluice_probes_total", "Bandwidth probes sent to viewers.", e.Probes)
 	}
 }

@@ -76,6 +76,13 @@ type stats struct {
 	NACKs      uint64  `json:"nacks"`
 	PLIs       uint64  `json:"plis"`
 	FirstFrame *int64  `json:"first_frame_ms,omitempty"`
+	Sent       *sent   `json:"sent,omitempty"` // only for a WebRTC viewer
+}
+
+type sent struct {
+	MediaBytes           uint64 `json:"media_bytes"`
+	RedundantBytes       uint64 `json:"redundant_bytes"`
+	RetransmittedPackets uint64 `json:"retransmitted_packets"`
 }
 
 // describe converts a session. pub is its publication, or zero for a viewer.
@@ -115,6 +122,7 @@ func statsOf(s session.Info, pub sfu.PublicationInfo) stats {
 	if v := s.Viewer; v != nil {
 		out.Loss, out.Jitter = v.LossFraction, v.Jitter.Milliseconds()
 		out.NACKs, out.PLIs = v.NACKs, v.KeyframeRequests
+		out.Sent = &sent{MediaBytes: v.Bytes, RedundantBytes: v.Redundant, RetransmittedPackets: v.Retransmitted}
 		if v.RTT > 0 {
 			out.RTT = v.RTT.Milliseconds()
 		}

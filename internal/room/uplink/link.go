@@ -3,7 +3,7 @@
 // The expected rate of the link is the sum of three parts: the rates of the tracks that its
 // viewers and destinations receive, the measured rate of all other traffic, and a reservation
 // for each admitted viewer that has not started yet. Its limit is configured or learned. All
-// rates are in bit/s, with headers.
+// rates are in bit/s, with headers. Redundancy for viewers gets only what these leave.
 package uplink
 
 import (
@@ -43,6 +43,8 @@ type Config struct {
 	// Flows returns those of the viewers that have started, like sfu.Rooms.Flows.
 	Flows func() []sfu.Flow
 	Log   *slog.Logger
+	// LimitRedundancy, if not nil, sets the rate of all viewers' redundancy. It must not block.
+	LimitRedundancy func(rate int64)
 }
 
 // Link is the outgoing link of a node. It is safe for concurrent use.
@@ -62,6 +64,8 @@ type Link struct {
 	sending         int64      // the part of them that was being sent at the last sum
 	overloaded      int        // readings in a row; see shed
 	other           int64
+	redundant       int64                // the measured rate of viewers' redundancy; see limitRedundancy
+	isNodeBusy      bool                 // see Traffic.isBusy
 	reserved        int64                // the sum of the reservations that are held
 	reservations    map[any]*reservation // by the Value of a session's labels, or by relayKey
 	viewers         map[string]*consumer // by session ID
@@ -76,7 +80,7 @@ type Link struct {
 // New returns a Link. The caller runs Run, and passes session events to OnSession.
 func New(cfg Config) *Link {
 	l := &Link{cfg: cfg, limit: cfg.Limit, reservations: map[any]*reservation{}, viewers: map[string]*consumer{}, destinations: map[*consumer]struct{}{}}
-	l.limitBacklogs()
+	l.shareSpare()
 	return l
 }
 
@@ -96,19 +100,20 @@ func (l *Link) Run(ctx context.Context) {
 			continue
 		}
 		viewers, other := after.ratesSince(before, now.Sub(since))
+		redundant := int64(8 * float64(max(before.Redundant, after.Redundant)-before.Redundant) / now.Sub(since).Seconds())
 		limit, expected := l.rates()
 		downloaded, counted := l.downloads.take(now.Sub(since), limit)
 		if l.cfg.Limit == 0 {
 			learned.probe(l.reached.Swap(false) || expected > limit, now)
-			if learned.observe(viewers+other+downloaded, after.FullAt.After(before.FullAt), now) {
+			if learned.observe(viewers+other+downloaded+redundant, after.FullAt.After(before.FullAt), now) {
 				l.cfg.Log.Warn("link capacity learned; set --max-egress to avoid the overload", "bits_per_second", learned.limit(now))
 			}
 			limit = learned.limit(now)
 		}
 		l.mu.Lock()
-		l.limit = limit
+		l.limit, l.redundant, l.isNodeBusy = limit, redundant, after.isBusy(l.isNodeBusy)
 		l.other = int64(otherWeight*float64(other+counted) + (1-otherWeight)*float64(l.other))
-		l.limitBacklogs()
+		l.shareSpare()
 		l.mu.Unlock()
 		l.refresh()
 		l.shed(l.cfg.Limit > 0 || after.FullAt.After(before.FullAt))
@@ -198,7 +203,7 @@ func (l *Link) update(flows []sfu.Flow, pushed map[*consumer]sfu.Flow) (ends []f
 // changed must follow a change of the consumers or the reservations. The caller holds mu.
 func (l *Link) changed() {
 	l.hopeless, l.ranking = nil, nil
-	l.limitBacklogs()
+	l.shareSpare()
 }
 
 // spare returns the rate that is left, which may be negative. The caller holds mu.
@@ -236,8 +241,11 @@ func (l *Link) IsNearlyFull(rate int64) bool {
 	return !l.fits(rate + max(rate, int64((1-nearlyFull)*float64(l.limit))))
 }
 
-// limitBacklogs must follow a change of spare. The caller holds mu.
-func (l *Link) limitBacklogs() { l.backlogs.set(l.limit, max(0, l.spare())) }
+// shareSpare must follow a change of spare. The caller holds mu.
+func (l *Link) shareSpare() {
+	l.backlogs.set(l.limit, max(0, l.spare()))
+	l.limitRedundancy()
+}
 
 // AllowBacklog reports whether a new viewer's backlog fits, and counts it if so. The SFU may
 // call it with its locks held.
@@ -264,7 +272,7 @@ func (l *Link) logAttrs() []any {
 func (l *Link) rates() (limit, expected int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.limit, l.limit - l.spare()
+	return l.limit, l.limit - l.spare() + l.redundant
 }
 
 // AddTo adds the link's state to the status of a node with that many viewers, for metrics.

@@ -24,13 +24,15 @@ type fakeNode struct {
 	mu      sync.Mutex // guards the fields below
 	started []sfu.Flow
 	traffic Traffic
+
+	redundancy atomic.Int64 // the last limit
 }
 
 func startNode(t *testing.T, limit int64) *fakeNode {
 	t.Helper()
 	n := &fakeNode{}
 	n.Link = New(Config{
-		Limit: limit, Log: slog.New(slog.DiscardHandler),
+		Limit: limit, Log: slog.New(slog.DiscardHandler), LimitRedundancy: n.redundancy.Store,
 		Traffic: func() Traffic {
 			n.mu.Lock()
 			defer n.mu.Unlock()

@@ -214,6 +214,6 @@ func (l *Link) count(r *reservation, change int64) {
 	}
 	if r.state == held {
 		l.reserved += change
-		l.limitBacklogs()
+		l.shareSpare()
 	}
 }

@@ -17,6 +17,10 @@ type Traffic struct {
 	Payload                         uint64    // bytes of Packets, without retransmissions
 	Other                           uint64    // bytes of the traffic that the consumers and CountDownload leave out
 	FullAt                          time.Time // of the last sign of a full link
+	Redundant                       uint64    // bytes of redundancy for viewers, with headers
+
+	// Viewers counts those that are connected now, and Room those that the node's load would still admit.
+	Viewers, Room int
 }
 
 // ratesSince returns the rate that has left the host since an earlier reading, in two parts.

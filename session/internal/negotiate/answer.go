@@ -33,6 +33,9 @@ type ViewerSection struct {
 	SSRC, RTXSSRC uint32  // RTXSSRC is 0 without RTX
 	Codecs        []Codec // with the viewer's payload types, most preferred first
 	Extensions    map[egress.ExtensionKind]uint8
+
+	FECSSRC        uint32 // 0 without FlexFEC
+	FECPayloadType uint8
 }
 
 // AnswerViewer returns the WHEP answer to an offer that passed CheckPlay. It accepts
@@ -56,6 +59,9 @@ func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSe
 		s := &o.Sections[i]
 		codecs, _ := prefer(s.Codecs, c.Prefer, s.Kind)
 		a := &answerSection{codecs: codecs, extensions: answerExtensions(withoutSendTime(withoutRID(s.extensions)), body.direction), kind: s.Kind, cname: c.CNAME}
+		if o.acceptsFEC {
+			a.fec.payloadType = s.fecType
+		}
 		a.chooseSSRCs()
 		body.sections[i] = a
 	}
@@ -153,14 +159,19 @@ type answerSection struct {
 	kind          string
 	cname         string
 	ssrc, rtxSSRC uint32
+	fec           fecStream
 }
 
-// chooseSSRCs picks distinct, nonzero random SSRCs for media and retransmissions.
+// chooseSSRCs picks distinct, nonzero random SSRCs for media, retransmissions and any FlexFEC.
 func (a *answerSection) chooseSSRCs() {
 	var b [8]byte
 	for a.ssrc == 0 || a.rtxSSRC == 0 || a.ssrc == a.rtxSSRC {
 		_, _ = rand.Read(b[:]) // documented never to fail
 		a.ssrc, a.rtxSSRC = binary.BigEndian.Uint32(b[:]), binary.BigEndian.Uint32(b[4:])
+	}
+	for a.fec.payloadType != 0 && (a.fec.ssrc == 0 || a.fec.ssrc == a.ssrc || a.fec.ssrc == a.rtxSSRC) {
+		_, _ = rand.Read(b[:]) // as above
+		a.fec.ssrc = binary.BigEndian.Uint32(b[:])
 	}
 }
 
@@ -179,6 +190,7 @@ func (a *answerSection) repairSSRC() uint32 {
 func (a *answerSection) viewerSection(s *Section) ViewerSection {
 	out := ViewerSection{
 		Kind: strings.Clone(a.kind), MID: strings.Clone(s.MID), SSRC: a.ssrc, RTXSSRC: a.repairSSRC(),
+		FECSSRC: a.fec.ssrc, FECPayloadType: a.fec.payloadType,
 		Codecs:     make([]Codec, len(a.codecs)),
 		Extensions: make(map[egress.ExtensionKind]uint8, len(a.extensions)),
 	}
@@ -376,6 +388,7 @@ func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direc
 	for _, c := range a.codecs {
 		c.describe(m)
 	}
+	a.fec.describeFormat(m)
 	describeLayers(m, a.layers)
 	if a.ssrc == 0 {
 		return
@@ -384,11 +397,15 @@ func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direc
 	if repair != 0 {
 		m.WithValueAttribute("ssrc-group", fmt.Sprintf("FID %d %d", a.ssrc, repair))
 	}
+	if a.fec.ssrc != 0 {
+		m.WithValueAttribute("ssrc-group", fmt.Sprintf("FEC-FR %d %d", a.ssrc, a.fec.ssrc))
+	}
 	// Chromium takes the first a=ssrc line as the media stream, regardless of the
 	// group.
-	m.WithValueAttribute("ssrc", fmt.Sprintf("%d cname:%s", a.ssrc, a.cname))
-	if repair != 0 {
-		m.WithValueAttribute("ssrc", fmt.Sprintf("%d cname:%s", repair, a.cname))
+	for _, ssrc := range []uint32{a.ssrc, repair, a.fec.ssrc} {
+		if ssrc != 0 {
+			m.WithValueAttribute("ssrc", fmt.Sprintf("%d cname:%s", ssrc, a.cname))
+		}
 	}
 }
 
@@ -397,7 +414,7 @@ func (a *answerSection) formats() []string {
 	for _, c := range a.codecs {
 		out = append(out, c.formats()...)
 	}
-	return out
+	return append(out, a.fec.formats()...)
 }
 
 func (c Codec) formats() []string {

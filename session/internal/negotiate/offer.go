@@ -51,6 +51,7 @@ type Offer struct {
 	bundled            bool  // a BUNDLE group was offered
 	group              []int // the bundled sections in the group's order; the first one is tagged
 	acceptsData        bool  // see AcceptData
+	acceptsFEC         bool  // see AcceptFEC
 	HangsOnCloseNotify bool  // the sender must not receive close_notify; see hangsOnCloseNotify
 }
 
@@ -92,7 +93,8 @@ type Section struct {
 	extensions []Extension
 	layers     []layer // simulcast layers offered for sending; nil if none
 	source     source
-	maxMessage int // see parseDataSection
+	maxMessage int   // see parseDataSection
+	fecType    uint8 // see parseFEC
 
 	firstRTPMap string // the a=rtpmap value of formats[0]; set only if no codec is supported
 }
@@ -192,7 +194,9 @@ func parseSection(i int, m *sdp.MediaDescription, d *sdp.SessionDescription) (Se
 	}); i >= 0 && len(s.Codecs) == 0 {
 		s.firstRTPMap = m.Attributes[i].Value
 	}
-	if !s.hasExtension(uriTransportCC) {
+	if s.hasExtension(uriTransportCC) { // redundancy needs the feedback that shows room for it
+		s.fecType = s.parseFEC(m.Attributes)
+	} else {
 		s.dropTransportCC()
 	}
 	if !slices.ContainsFunc(s.Codecs, Codec.NeedsREMB) {

@@ -77,6 +77,7 @@ func (g *ViewerGroup) Open(p ViewerParams) *Viewer {
 	for _, s := range p.Sections {
 		streams.Streams = append(streams.Streams, egress.StreamConfig{
 			Kind: s.Kind, MID: s.MID, SSRC: s.SSRC, RTXSSRC: s.RTXSSRC, Extensions: s.Extensions,
+			FECSSRC: s.FECSSRC, FECPayloadType: s.FECPayloadType,
 		})
 	}
 	v := &Viewer{

@@ -1,0 +1,17 @@
+package whip
+
+import (
+	"fmt"
+	"strings"
+)
+
+// retransmitsAudio reports whether a User-Agent is that of an encoder which answers NACKs for audio
+// although its offer does not say so. All versions of OBS do, but 30.1 encrypts the packet twice.
+func retransmitsAudio(agent string) bool {
+	_, version, _ := strings.Cut(agent, "OBS-Studio/")
+	var major, minor int
+	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err != nil {
+		return false
+	}
+	return major > 30 || major == 30 && minor >= 2
+}
