@@ -18,6 +18,7 @@ type answer struct {
 	passive     bool // the server waits for our ClientHello
 	candidates  []netip.AddrPort
 	video, rtx  payloadTypes // of video sections, and of retransmissions
+	fec         payloadTypes // of FlexFEC
 	twccID      uint8        // of the transport-wide sequence number; 0 if there is none
 }
 
@@ -122,6 +123,8 @@ func (a *answer) addMapping(value string) {
 	number, _, _ = strings.Cut(number, "/") // an extension's direction
 	if strings.HasPrefix(strings.ToLower(name), "rtx/") {
 		a.rtx.add(number)
+	} else if strings.HasPrefix(strings.ToLower(name), "flexfec-03/") {
+		a.fec.add(number)
 	} else if id, err := strconv.ParseUint(number, 10, 8); err == nil && name == twccURI {
 		a.twccID = uint8(id)
 	}

@@ -28,8 +28,11 @@ type Config struct {
 	// number replaces "{publisher}" in the endpoints.
 	Call int
 	// Browser makes the clients negotiate transport feedback and RTX. Viewers then send
-	// that feedback and request lost packets.
+	// that feedback, request lost packets, and accept redundant audio and FlexFEC.
 	Browser bool
+	// Loss is the percentage of RTP packets that each viewer discards. If it is not 0, viewers
+	// also report a round trip of 100 ms.
+	Loss float64
 
 	Viewers  []int         // viewers of each stream in each step
 	Duration time.Duration // how long each step is measured
@@ -141,6 +144,7 @@ func (c *Config) Validate() error {
 		{c.Bitrate < 10_000 || c.Bitrate > maxBitrate, "--bitrate", "between 10 kbit/s and 200 Mbit/s"},
 		{c.FrameRate < 0 || c.FrameRate > maxFrameRate, "--fps", "between 1 and 120"},
 		{c.Spacing < 0 || c.Spacing >= time.Second/time.Duration(c.frameRate()), "--spacing", "less than the frame interval"},
+		{!(c.Loss >= 0 && c.Loss < 100), "--loss", "at least 0 and below 100"},
 		{c.Sample < 1, "--sample", "1 or more"},
 		{c.Parallel < 1, "--parallel", "1 or more"},
 		{c.Ramp < 0, "--ramp", "0 or more"},

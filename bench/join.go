@@ -17,7 +17,8 @@ import (
 // joiner connects viewers and holds the state that their joins share.
 type joiner struct {
 	client   *client
-	browser  bool // see Config.Browser
+	browser  bool    // see Config.Browser
+	loss     float64 // see Config.Loss
 	bind     netip.Addr
 	identity identity
 	profiles []dtls.SRTPProtectionProfile
@@ -42,7 +43,7 @@ const (
 // socket.
 func (j *joiner) join(ctx context.Context, endpoint string, number int, sampled bool) (*viewer, error) {
 	v := &viewer{
-		fleet: j.fleet, number: number, sampled: sampled, checked: make(chan struct{}, 1),
+		fleet: j.fleet, number: number, sampled: sampled, link: newLossyLink(j.loss, number), checked: make(chan struct{}, 1),
 		check: checker{ufrag: randomText(4), pwd: randomText(12), tieBreaker: rand.Uint64()}, //nolint:gosec // G404: the ICE tie-breaker is not secret
 	}
 	if j.browser {

@@ -24,7 +24,7 @@ const browserExtensions = "a=extmap:2 http://www.webrtc.org/experiments/rtp-hdre
 	"a=extmap:3 " + twccURI + "\na=extmap:4 urn:ietf:params:rtp-hdrext:sdes:mid\n"
 
 // viewerOffer returns an offer to receive one audio and one video track at one address.
-// Only a browser-like offer has header extensions, transport feedback and RTX.
+// Only a browser-like offer has header extensions, transport feedback, RTX and redundancy.
 func viewerOffer(ufrag, pwd, fingerprint string, at netip.AddrPort, browser bool) string {
 	family, unspecified := "IP4", "0.0.0.0"
 	if at.Addr().Is6() {
@@ -40,10 +40,14 @@ func viewerOffer(ufrag, pwd, fingerprint string, at netip.AddrPort, browser bool
 			b.WriteString(browserExtensions)
 		}
 	}
-	section("0", "audio 9 UDP/TLS/RTP/SAVPF 111")
+	audioTypes := "111"
+	if browser {
+		audioTypes += " 63"
+	}
+	section("0", "audio 9 UDP/TLS/RTP/SAVPF "+audioTypes)
 	b.WriteString("a=rtpmap:111 opus/48000/2\na=fmtp:111 minptime=10;useinbandfec=1\n")
 	if browser {
-		b.WriteString("a=rtcp-fb:111 transport-cc\n")
+		b.WriteString("a=rtcp-fb:111 transport-cc\na=rtpmap:63 red/48000/2\na=fmtp:63 111/111\n")
 	}
 	var types []string
 	for _, c := range viewerCodecs {
@@ -51,6 +55,9 @@ func viewerOffer(ufrag, pwd, fingerprint string, at netip.AddrPort, browser bool
 		if browser {
 			types = append(types, c.rtx)
 		}
+	}
+	if browser {
+		types = append(types, "49")
 	}
 	section("1", "video 9 UDP/TLS/RTP/SAVPF "+strings.Join(types, " "))
 	for _, c := range viewerCodecs {
@@ -64,6 +71,9 @@ func viewerOffer(ufrag, pwd, fingerprint string, at netip.AddrPort, browser bool
 		if browser {
 			fmt.Fprintf(&b, "a=rtcp-fb:%[1]s transport-cc\na=rtpmap:%[2]s rtx/90000\na=fmtp:%[2]s apt=%[1]s\n", c.payloadType, c.rtx)
 		}
+	}
+	if browser {
+		b.WriteString("a=rtpmap:49 flexfec-03/90000\na=fmtp:49 repair-window=10000000\n")
 	}
 	return strings.ReplaceAll(b.String(), "\n", "\r\n")
 }

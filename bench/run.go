@@ -88,7 +88,7 @@ func newGenerator(ctx context.Context, c *Config) (*generator, error) {
 		profiles = append(profiles, p)
 	}
 	return &generator{config: c, observer: c.observer(), fleet: f, joiner: &joiner{
-		client: newClient(c), browser: c.Browser, bind: bind, identity: identity, profiles: profiles,
+		client: newClient(c), browser: c.Browser, loss: c.Loss, bind: bind, identity: identity, profiles: profiles,
 		network: n, fleet: f, timeout: c.JoinTimeout, handshakeSlots: make(chan struct{}, maxHandshakes),
 	}}, nil
 }

@@ -39,7 +39,8 @@ type viewer struct {
 	ended     bool          // closed by the server or by consent expiry
 	flight    [][]byte      // our last DTLS flight, if it is the final one of the handshake
 
-	feedback *feedback // nil unless it is browser-like
+	feedback *feedback  // nil unless it is browser-like
+	link     *lossyLink // nil without Config.Loss
 
 	early []datagram // media that arrived before the keys
 
@@ -116,7 +117,9 @@ func (v *viewer) handle(b []byte, wire int, arrival int64, now time.Time) {
 	case first >= 20 && first < 64:
 		v.handleDTLS(b)
 	case first >= 128 && first < 192:
-		if b[1] < 192 || b[1] > 223 { // else RTCP (RFC 5761 section 4)
+		if b[1] >= 192 && b[1] <= 223 { // RFC 5761 section 4
+			v.handleRTCP(b, now)
+		} else if !v.link.loses() {
 			v.handleRTP(b, wire, arrival, now)
 		}
 	}
@@ -170,6 +173,8 @@ func (v *viewer) handleRTP(b []byte, wire int, arrival int64, now time.Time) {
 	if v.feedback != nil {
 		v.recordArrival(b, cmp.Or(arrival, now.UnixNano()))
 		switch {
+		case v.answer.fec.has(payloadType): // the viewer relies on retransmissions
+			return
 		case v.answer.rtx.has(payloadType):
 			v.handleRTX(b, arrival, now)
 			return
@@ -267,6 +272,7 @@ func (v *viewer) report() ([]byte, error) {
 			TotalLost:          uint32(min(missing, 1<<23-1)),
 			LastSequenceNumber: uint32(t.high - 1<<16), // cycles and number
 		})
+		v.link.reportRoundTrip(&r.Reports[len(r.Reports)-1], time.Now())
 	}
 	if len(r.Reports) == 0 {
 		return nil, nil

@@ -112,7 +112,7 @@ func arguments(srv *server, o options, l load, window time.Duration) []string {
 	for _, flag := range []struct {
 		name  string
 		value int
-	}{{"--rooms", l.rooms}, {"--call", l.call}, {"--bitrate", l.bitrate}, {"--fps", l.frameRate}, {"--sample", l.sample}} {
+	}{{"--rooms", l.rooms}, {"--call", l.call}, {"--bitrate", l.bitrate}, {"--fps", l.frameRate}, {"--sample", l.sample}, {"--loss", l.loss}} {
 		if flag.value > 0 {
 			args = append(args, flag.name, strconv.Itoa(flag.value))
 		}

@@ -16,6 +16,7 @@ type load struct {
 	frameRate   int           // 0: 30
 	noAudio     bool          // the publishers send only video
 	plain       bool          // the viewers send no transport feedback and no NACKs
+	loss        int           // percent of the packets, discarded by each viewer
 	sample      int           // one viewer in sample measures latency; 0: one in ten
 	link        string        // rate of a shaped link, as tc writes it; "": unlimited
 	coreShare   float64       // if not 0, viewers is scaled until the other side uses that share of its core
@@ -153,6 +154,11 @@ func releaseScenarios() []scenario {
 				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, sameDelay},
 				loss(0), notConnected(),
 			},
+		},
+		{
+			name: "lossy", title: "the same viewers lose 3 % of the packets, and report a round trip of 100 ms",
+			load: load{viewers: []int{200}, loss: 3, extraSettle: 2 * time.Second}, against: base, brief: true,
+			rows: []measure{cpu(target{ratioAtMost, 1.5}), cores, memory(target{}), p99, notConnected()},
 		},
 		{
 			// With the default GOGC, garbage varies by 2 MiB, which is a fifth of what 200 viewers take.

@@ -42,8 +42,8 @@ func TestChoose(t *testing.T) {
 		want         string
 		floor, limit bool
 	}{
-		{"", "browsers hundred cm spaced joins large memory rooms calls fair shaped large-together rooms-together", true, false},
-		{"-full", "browsers hundred cm spaced thousand joins large memory rooms many calls fair shaped large-together rooms-together", true, true},
+		{"", "browsers hundred cm spaced joins large lossy memory rooms calls fair shaped large-together rooms-together", true, false},
+		{"-full", "browsers hundred cm spaced thousand joins large lossy memory rooms many calls fair shaped large-together rooms-together", true, true},
 		{"-only cm,limit", "cm", false, true},
 		{"-full -only floor", "", true, false},
 	} {

@@ -23,7 +23,8 @@ type benchCmd struct {
 	Viewers     []int         `default:"10" placeholder:"N,..." env:"-" help:"Number of viewers of each stream. Several numbers are measured in sequence, as steps."`
 	Rooms       int           `default:"1" placeholder:"N" env:"-" help:"Number of rooms, each with its own stream and viewers. The room's number replaces {room} in the endpoints."`
 	Call        int           `placeholder:"N" env:"-" help:"Put N participants in each room, instead of --viewers. Each publishes a stream and plays the others. The participant's number replaces {publisher} in the endpoints."`
-	Browser     bool          `env:"-" help:"Behave as browsers do: negotiate RTX, send transport feedback (TWCC) and request lost packets."`
+	Browser     bool          `env:"-" help:"Behave as browsers do: negotiate RTX, RED and FlexFEC, send transport feedback (TWCC) and request lost packets."`
+	Loss        float64       `placeholder:"PERCENT" env:"-" help:"Make each viewer discard this share of the packets, and report a round trip of 100 ms."`
 	Duration    time.Duration `default:"20s" env:"-" help:"How long each step is measured."`
 	Settle      time.Duration `default:"3s" env:"-" help:"Delay between the joins and the measurement."`
 	FindLimit   bool          `env:"-" help:"After the steps of --viewers, add viewers until the server reaches its limit. Steps that do not increase are skipped."`
@@ -48,7 +49,7 @@ type benchCmd struct {
 
 func (cmd *benchCmd) config(token string) bench.Config {
 	return bench.Config{
-		WHIP: cmd.WHIP, WHEP: cmd.WHEP, Token: token, Rooms: cmd.Rooms, Call: cmd.Call, Browser: cmd.Browser,
+		WHIP: cmd.WHIP, WHEP: cmd.WHEP, Token: token, Rooms: cmd.Rooms, Call: cmd.Call, Browser: cmd.Browser, Loss: cmd.Loss,
 		Viewers: cmd.Viewers, Duration: cmd.Duration, Settle: cmd.Settle, FindLimit: cmd.FindLimit, MaxLatency: cmd.MaxLatency,
 		Bitrate: cmd.Bitrate, FrameRate: cmd.FPS, NoAudio: cmd.NoAudio, Spacing: cmd.Spacing, IgnoreRequests: cmd.IgnorePLI, SRTP: cmd.SRTP,
 		Parallel: cmd.Parallel, Ramp: cmd.Ramp, Churn: cmd.Churn, Sample: cmd.Sample, JoinTimeout: cmd.JoinTimeout,
