@@ -113,6 +113,7 @@ test-long long-e2e: deps-players $(if $(filter ./... ./deploy ./deploy/...,$(PKG
 test-long long-e2e long-race: deps-shells
 test-long test-release long-e2e long-control soak bench-cost: deps-firefox
 test-release test-platforms: deps-platforms
+bench-cost: deps-mediamtx
 
 ##@ Other checks
 
