@@ -12,8 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pion/webrtc/v4"
-
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
@@ -135,13 +133,9 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requ
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return session.Cause(claim.Diagnose(now)) }
 	setup.Track = func(in *session.IncomingTrack) {
-		codec := in.Codec
-		if requestsAudio && in.Kind == "audio" {
-			codec.RTCPFeedback = append(slices.Clip(codec.RTCPFeedback), webrtc.RTCPFeedback{Type: "nack"})
-		}
 		track, err := claim.AddTrack(sfu.TrackConfig{
 			Kind:       in.Kind,
-			Codec:      codec,
+			Codec:      trackCodec(in, requestsAudio),
 			SSRC:       in.SSRC,
 			RID:        in.RID,
 			Extensions: in.Extensions,

@@ -2,7 +2,12 @@ package whip
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/session"
 )
 
 // retransmitsAudio reports whether a User-Agent is that of an encoder which answers NACKs for audio
@@ -14,4 +19,13 @@ func retransmitsAudio(agent string) bool {
 		return false
 	}
 	return major > 30 || major == 30 && minor >= 2
+}
+
+// trackCodec returns the codec of a track. With requestsAudio, that of audio has NACK feedback.
+func trackCodec(in *session.IncomingTrack, requestsAudio bool) webrtc.RTPCodecCapability {
+	codec := in.Codec
+	if requestsAudio && in.Kind == "audio" {
+		codec.RTCPFeedback = append(slices.Clip(codec.RTCPFeedback), webrtc.RTCPFeedback{Type: "nack"})
+	}
+	return codec
 }

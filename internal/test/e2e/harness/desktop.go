@@ -4,13 +4,10 @@ package harness
 
 import (
 	"encoding/json"
-	"errors"
-	"io"
 	"math"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -18,7 +15,6 @@ import (
 	"time"
 
 	"github.com/pion/webrtc/v4"
-	"github.com/pion/webrtc/v4/pkg/media/ivfreader"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
@@ -91,20 +87,9 @@ func encodeLongGOP(t *testing.T) (frames [][]byte) {
 	path := filepath.Join(t.TempDir(), "video.ivf")
 	FFmpeg(t, "-f", "lavfi", "-i", "testsrc2=size=320x180:rate=30", "-vf", gatewaytest.SmallBarcodeFilter(0, LongGOPCell), "-t", "10",
 		"-c:v", "libvpx", "-deadline", "realtime", "-cpu-used", "8", "-g", "300", "-keyint_min", "300", "-b:v", "300k", path)
-	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	reader, _, err := ivfreader.NewWith(file)
-	for err == nil {
-		var frame []byte
-		if frame, _, err = reader.ParseNextFrame(); err == nil {
-			frames = append(frames, frame)
-		}
-	}
-	if !errors.Is(err, io.EOF) || len(frames) != longGOP {
-		t.Fatalf("got %d frames and %v, want %d", len(frames), err, longGOP)
+	frames = ReadIVF(t, path)
+	if len(frames) != longGOP {
+		t.Fatalf("got %d frames, want %d", len(frames), longGOP)
 	}
 	return frames
 }

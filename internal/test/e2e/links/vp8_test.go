@@ -3,16 +3,11 @@
 package links_test
 
 import (
-	"errors"
-	"io"
 	"math"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/pion/webrtc/v4/pkg/media/ivfreader"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
@@ -32,24 +27,9 @@ func vp8Publisher(t *testing.T, gop int) publisher {
 	}
 }
 
-func encodeVP8(t *testing.T, gop int) (frames [][]byte) {
+func encodeVP8(t *testing.T, gop int) [][]byte {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "clip.ivf")
 	harness.FFmpeg(t, append(strings.Fields("-f lavfi -i testsrc2=s=640x360:r=30 "+videoOptions(gop)+" -c:v libvpx -deadline realtime -cpu-used 8"), path)...)
-	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	reader, _, err := ivfreader.NewWith(file)
-	for err == nil {
-		var frame []byte
-		if frame, _, err = reader.ParseNextFrame(); err == nil {
-			frames = append(frames, frame)
-		}
-	}
-	if !errors.Is(err, io.EOF) {
-		t.Fatal(err)
-	}
-	return frames
+	return harness.ReadIVF(t, path)
 }
