@@ -16,7 +16,8 @@ const (
 	// skipThreshold is how much media must be queued ahead of a new keyframe for the
 	// stream to skip to it.
 	skipThreshold = 500 * time.Millisecond
-	// retimedSkipThreshold replaces it for a retimed backlog, which is out of sync with the audio.
+	// retimedSkipThreshold replaces it for a retimed backlog, which is out of sync with the audio, and
+	// for one that keeps its own speed.
 	retimedSkipThreshold = 100 * time.Millisecond
 	// playingAfter is how long after its first video a player has settled on a mapping from
 	// timestamps to its own clock.
@@ -51,6 +52,7 @@ type catchup struct {
 	keepsTimeline bool
 	retimes       bool // see Stream.RetimeStart
 	schedule      schedule
+	hurryAt       time.Time // see beginBlindStart
 
 	jumpTo          uint64 // sequence number of the keyframe to skip to; 0 if none
 	sentTS          uint32 // timestamp of the packet sent last
@@ -140,7 +142,7 @@ func (c *catchup) enqueue(p *Packet) {
 // isFarBehind reports whether the stream should skip to a new keyframe.
 func (c *catchup) isFarBehind(key *Packet) bool {
 	ahead := c.ahead(key)
-	return ahead > skipThreshold || c.retimes && ahead > retimedSkipThreshold
+	return ahead > skipThreshold || (c.retimes || !c.hurryAt.IsZero()) && ahead > retimedSkipThreshold
 }
 
 // count adds a queued packet to the totals.

@@ -22,8 +22,9 @@
 //
 // A stream that is bound with a backlog sends that first (catchup.go), at a rate
 // controlled by transport-wide feedback (ratecontrol.go). That feedback also measures the
-// link (capacity.go). The pacer (pacer.go) keeps all video within it: the backlog, live
-// packets, retransmissions (repairs.go) and FlexFEC. See ADR 97.
+// link (capacity.go, policer.go). The pacer (pacer.go) keeps all video within it: the backlog,
+// live packets, retransmissions (repairs.go) and FlexFEC. See ADR 97. A viewer without that
+// feedback has rules of its own (blindstart.go).
 //
 // A viewer that loses packets gets redundancy (redundancy.go): earlier audio with each
 // packet (red.go), and FlexFEC for video (flexfec.go). If repairs come late, its playout

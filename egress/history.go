@@ -1,5 +1,10 @@
 package egress
 
+import (
+	"slices"
+	"time"
+)
+
 // segment is a run of packets of one binding whose outgoing index is their
 // incoming sequence number plus a constant. It ends where the next begins.
 type segment struct {
@@ -111,22 +116,40 @@ func (w *indexWindow) has(index uint64) bool {
 // for an identical packet. Otherwise a source that restarts its sequence numbers could
 // break the encryption.
 type checksumLog struct {
-	entries [checksumLogSize]struct{ index, sum uint32 }
+	entries []uint32
+	count   int           // packets recorded since from
+	from    time.Duration // see Viewer.age
 }
 
-// checksumLogSize is how many packets back an identical retransmission is possible:
-// five seconds of audio, the only media for which browsers do not negotiate RTX.
-const checksumLogSize = 256
+const (
+	// A checksumLog doubles until it holds the packets of checksumSpan. Only those can be retransmitted.
+	minChecksums, maxChecksums = 256, 2048
+	checksumSpan               = 4 * time.Second
+)
 
 // record stores the checksum of the packet sent with index and that outgoing timestamp.
-func (c *checksumLog) record(p *Packet, timestamp uint32, index uint64) {
-	e := &c.entries[index%checksumLogSize]
-	e.index, e.sum = uint32(index), p.checksum()^timestamp
+func (c *checksumLog) record(p *Packet, timestamp uint32, index uint64, now time.Duration) {
+	switch n := len(c.entries); {
+	case c.count < n:
+	case n == 0:
+		c.entries, c.from = make([]uint32, minChecksums), now
+	case n < maxChecksums && now-c.from < checksumSpan:
+		c.entries = slices.Concat(c.entries, c.entries) // each entry is then also at its new position
+	default:
+		c.count, c.from = 0, now
+	}
+	c.count++
+	c.entries[index%uint64(len(c.entries))] = entryFor(p, timestamp, index)
 }
 
 // match reports whether p is the packet sent with index. It returns false if the entry
 // has been overwritten.
 func (c *checksumLog) match(p *Packet, timestamp uint32, index uint64) bool {
-	e := &c.entries[index%checksumLogSize]
-	return e.index == uint32(index) && e.sum == p.checksum()^timestamp
+	return c.entries[index%uint64(len(c.entries))] == entryFor(p, timestamp, index)
+}
+
+// entryFor combines what identifies a packet. The odd factor keeps a change of the index from
+// cancelling one of the timestamp.
+func entryFor(p *Packet, timestamp uint32, index uint64) uint32 {
+	return p.checksum() ^ timestamp ^ uint32(index)*0x9e3779b1
 }

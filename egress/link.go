@@ -40,9 +40,11 @@ type link struct {
 	log        sendLog     // log.start is the origin of the controller's clock
 	input      adapt.Input // feedback since the last step
 	decision   adapt.Decision
+	policer    policerMeter
 	videoRate  int64 // of the rung in use; 0 if there is none
 	probed     int64 // bytes sent since the probe began
 	rtxType    uint8 // RTX payload type of the last source, used for padding
+	hasOneRung bool
 }
 
 // Adapt starts bandwidth estimation for the viewer. Call it once, on the video stream,
@@ -125,6 +127,9 @@ func (l *link) feedback(f transportFeedback) (r linkReport, ok, resync bool) {
 			t.Probe.Add(sent, arrived, int64(size)+wireOverhead)
 		}
 	})
+	if l.policer.observe(r, float64(l.videoRate), l.log.latest) {
+		l.log.losses = lossHistory{} // the excess caused that loss
+	}
 	t.Lost += int64(r.lost)
 	t.Jitter = l.log.reordering.jitter()
 	return r, ok, ok && known && r.lost >= burstLoss && l.log.lastArrival-before > outage
@@ -151,7 +156,10 @@ func (l *link) step(now time.Time) (notify Allocator) {
 	if l.trace != nil {
 		l.trace(*in, l.decision)
 	}
-	l.videoRate = rateInUse(in, l.decision.Choice)
+	if before.Paused() && !l.decision.Paused() {
+		l.log.losses = lossHistory{} // a full link's loss calls for no redundancy
+	}
+	l.videoRate, l.hasOneRung = rateInUse(in, l.decision.Choice), len(in.Ladder) == 1
 	*in = adapt.Input{Now: in.Now}
 	if p := l.decision.Probe; p != before.Probe && p.Rate > 0 {
 		l.probed = 0

@@ -17,6 +17,8 @@ const (
 	// maxRetransmitInterval limits half the RTT if a retransmission has no second copy. It is less
 	// than a browser's interval between requests, each of which is then answered.
 	maxRetransmitInterval = 80 * time.Millisecond
+	// maxPlainInterval replaces it for video without RTX. GStreamer asks every 40 ms.
+	maxPlainInterval = 20 * time.Millisecond
 	// maxNACKs limits the sequence numbers handled per RTCP packet. A browser lists up to
 	// a thousand after an outage, the oldest first, and a datagram could list six thousand.
 	maxNACKs = 1024
@@ -155,9 +157,7 @@ func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) (needsKeyfr
 	if s == nil || !v.live() {
 		return false
 	}
-	if len(batch) >= burstLoss {
-		s.slowBlindStart(batch[0].index, now)
-	}
+	s.slowBlindStart(batch, now)
 	s.fillCredit(now)
 	for i, l := range batch {
 		l.isolated = len(batch) <= burstLoss
@@ -246,7 +246,10 @@ func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
 		return
 	}
 	gap, twice := max(minRetransmitInterval, v.stats.RTT/2), rtx && s.sendsSecondCopy(l)
-	if !twice {
+	switch {
+	case !rtx && s.kind == "video":
+		gap = min(gap, maxPlainInterval)
+	case !twice:
 		gap = min(gap, maxRetransmitInterval)
 	}
 	if v.link != nil { // a copy of a packet that is still queued would only displace others

@@ -34,15 +34,24 @@ func (s *Stream) sendLog() *sendLog {
 // Viewer.mu must be held.
 func (s *Stream) videoCapacity() float64 {
 	log := s.sendLog()
-	if log == nil || log.capacity.rate() == 0 {
+	if log == nil || s.viewer.linkCapacity(log) == 0 {
 		return 0
 	}
-	rate := capacityShare * log.capacity.rate()
+	rate := capacityShare * s.viewer.linkCapacity(log)
 	// Packets that are lost before the bottleneck take none of its time. If they do, a queue shows that.
 	if l := s.adaptedLink(); l != nil && l.decision.Queue == 0 {
 		rate /= 1 - min(log.losses.share(), overloadLoss)
 	}
 	return max(rate-s.viewer.audioRate(s.viewer.audioDepth()), minPacingRate)
+}
+
+// linkCapacity returns the rate in bit/s of the viewer's link, for audio and video, or 0 if it is
+// unknown. Viewer.mu must be held.
+func (v *Viewer) linkCapacity(log *sendLog) float64 {
+	if v.link == nil || v.link.policer.rate == 0 {
+		return log.capacity.rate()
+	}
+	return lowerRate(log.capacity.rate(), v.link.policer.rate+v.audioRate(0))
 }
 
 // pacingRate returns the rate in bit/s at which the stream may send, or 0 if there is no limit.
@@ -57,11 +66,14 @@ func (s *Stream) pacingRate(now time.Time) float64 {
 		return s.keyframeRate()
 	case c == nil || !c.running:
 		return capacity
-	case c.isLive || constrained > 0 || c.skipped && (capacity > 0 || c.control.cut):
+	case c.isLive || constrained > 0 || c.skipped && (capacity > 0 || c.control.cut || c.hasRested(now)):
 		if rate := lowerRate(constrained, capacity); rate > 0 {
 			return max(rate, floorFactor*s.neededRate()+c.drainRate())
 		}
 		return 0
+	}
+	if now.Before(c.hurryAt) {
+		c.control.hold(now)
 	}
 	c.control.update(s.neededRate(), capacity, now)
 	return c.control.current(c.sendsKeyframe())
@@ -71,6 +83,10 @@ func (s *Stream) pacingRate(now time.Time) float64 {
 // the retransmissions that the link's loss calls for. Viewer.mu must be held.
 func (s *Stream) neededRate() float64 {
 	rate := s.catchup.mediaRate()
+	// With no other layer to turn to, the peaks of live video wait for the link instead of overflowing it.
+	if l := s.adaptedLink(); l != nil && l.hasOneRung && s.catchup.isLive {
+		rate = lowerRate(rate, float64(l.videoRate))
+	}
 	if log := s.sendLog(); log != nil {
 		rate *= 1 + min(log.losses.share(), overloadLoss)
 	}
@@ -118,7 +134,7 @@ func (s *Stream) startBacklog(now time.Time) {
 	c.running = true
 	c.control = newRateControl(c.wholeRate(), c.mediaRate(), c.log == nil, now)
 	if s.kind == "video" {
-		s.blindStart = blindStart{rate: float32(floorFactor * c.mediaRate())}
+		s.beginBlindStart(now)
 		credit := float64(startCredit)
 		if capacity := s.videoCapacity(); capacity > 0 {
 			credit = min(credit, capacity/8*burstTime.Seconds())
@@ -126,36 +142,6 @@ func (s *Stream) startBacklog(now time.Time) {
 		s.viewer.spare.restart(s.pacingRate(now), credit, s.viewer.age(now))
 	}
 	s.startPacing()
-}
-
-// blindStart describes the last backlog until the next keyframe, for a viewer whose link is not
-// measured. Its NACKs may come after the whole backlog has been sent.
-type blindStart struct {
-	rate       float32 // the floor of that backlog in bit/s; 0 if there is none
-	overflowed bool
-	extended   bool // beyond one keyframe
-}
-
-// slowBlindStart handles a burst of NACKs from index on. Unless the link has been measured, the
-// backlog and its repair return to the speed of the stream. Viewer.mu must be held.
-func (s *Stream) slowBlindStart(index uint64, now time.Time) {
-	if s.blindStart.rate == 0 || index < s.keyStart || s.videoCapacity() > 0 {
-		return
-	}
-	if c := s.catchup; c != nil && c.running && !c.isLive {
-		c.control.onNACK(now)
-	}
-	s.blindStart.overflowed = true
-}
-
-// endBlindStart is called for a new keyframe. If the backlog still runs, the link's queue may be
-// full, and the first such keyframe is part of the start. Viewer.mu must be held.
-func (s *Stream) endBlindStart() {
-	if s.catchup == nil || s.catchup.isLive || s.blindStart.extended {
-		s.blindStart = blindStart{}
-		return
-	}
-	s.blindStart.extended = true
 }
 
 // holdBack queues a live packet, and those after it until the link has room again. Sent at once,
@@ -200,7 +186,7 @@ func (s *Stream) sendWaiting(out *batch, now time.Time) {
 	for sent := 0; s.kind != "video" || !spare.isFull(0) || sent == 1 && spare.rate >= pairRate; sent++ {
 		if len(s.repairs) > 0 {
 			s.sendDeferredRepair(out, now)
-		} else if c != nil && c.len() > 0 && c.isDue(now) {
+		} else if c != nil && c.len() > 0 && c.isDue(now) && !c.isAheadOfItsSpeed(now) {
 			s.sendQueued(out, now)
 		} else {
 			break

@@ -87,6 +87,9 @@ func (c *rateControl) update(media, capacity float64, now time.Time) {
 	c.rate = c.limit(c.rate)
 }
 
+// hold postpones the growth of the rate.
+func (c *rateControl) hold(now time.Time) { c.changed = now }
+
 // observe updates the rate from a report.
 func (c *rateControl) observe(r linkReport, now time.Time) {
 	c.reports = true

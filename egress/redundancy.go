@@ -149,10 +149,10 @@ func (v *Viewer) lossAndRoom(now time.Time) (loss *lossHistory, room float64) {
 		return loss, maxRate
 	case l.decision.Pace > 0 || l.decision.Limited && l.decision.Cause != adapt.Recovered: // the link has been full
 		return loss, 0
-	case l.log.capacity.rate() == 0:
+	case v.linkCapacity(&l.log) == 0:
 		return loss, maxRate
 	}
-	return loss, capacityShare*l.log.capacity.rate() - v.audioRate(0) - float64(l.videoRate)*(1+2*loss.share())
+	return loss, capacityShare*v.linkCapacity(&l.log) - v.audioRate(0) - float64(l.videoRate)*(1+2*loss.share())
 }
 
 // planAudio returns the depth of redundant audio, and the rate that it adds.

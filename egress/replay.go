@@ -88,7 +88,7 @@ func (s *Stream) takeReplay(now time.Time, lost bool) bool {
 	isRepeated := age-r.requested < repeatedWithin
 	r.requested = age
 	switch {
-	case r.start == nil, !s.wantsKeyframes(), first.IsZero(), age < r.next:
+	case r.start == nil, !s.wantsKeyframes(), first.IsZero(), age < r.next, s.replayEndangersKeyframe(now):
 		return false
 	case !lost && s.catchup != nil && !s.catchup.isLive && s.catchup.sendsKeyframe(): // on a slow link, starting over would only delay it
 		return false

@@ -19,9 +19,10 @@ const (
 // false if the viewer has stopped.
 func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 	type report struct {
-		s     *Stream
-		from  *binding
-		clock clockSample
+		s           *Stream
+		from        *binding
+		clock       clockSample
+		keyframeDue int64
 	}
 	var all [maxStreams]report
 	due := all[:0]
@@ -41,6 +42,7 @@ func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 	}
 	for i := range due {
 		due[i].clock.read(due[i].from.source, now)
+		due[i].keyframeDue = nextKeyframe(due[i].from.source)
 	}
 
 	v.mu.Lock()
@@ -53,6 +55,7 @@ func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 	ssrcs := ssrcBuf[:0]
 	for _, r := range due {
 		ssrcs = append(ssrcs, r.s.ssrc)
+		r.from.keyframeDue = r.keyframeDue
 		r.from.times.clock = r.clock // or the next binding would take the drift for elapsed time
 	}
 	// GStreamer synchronizes only by a datagram's first report, so the streams take turns.

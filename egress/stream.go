@@ -57,6 +57,9 @@ type binding struct {
 	// lastArrival is the latest Packet.Arrived of the packets sent, in Unix nanoseconds.
 	lastArrival int64
 
+	// keyframeDue is when the source expects its next keyframe, in Unix nanoseconds, or 0.
+	keyframeDue int64
+
 	keyframes *keyframeFilter // only after BindKeyframes
 }
 
@@ -79,7 +82,7 @@ type Stream struct {
 	buffer       *adaptiveBuffer // nil without AdaptPlayoutDelay
 	playoutDelay uint32          // see header
 
-	retimesStart bool // see RetimeStart; guarded by Viewer.mu
+	retimesStart, protectsKeyframe bool // see RetimeStart and ProtectNextKeyframe; guarded by Viewer.mu
 
 	// Guarded by Viewer.mu.
 	waitKey     bool // drop packets until a keyframe
@@ -162,6 +165,7 @@ func (s *Stream) Join(src Source, f Format, packets []*Packet) {
 func (s *Stream) bind(b *binding, backlog []*Packet, request bool) {
 	now, src := time.Now(), b.source
 	b.times.read(src, now)
+	b.keyframeDue = nextKeyframe(src)
 
 	v := s.viewer
 	out := v.plane.borrowBatch(v)
@@ -307,7 +311,7 @@ func (s *Stream) jump(p *Packet) {
 func (s *Stream) skip(now time.Time) {
 	before := s.current
 	before.ended = s.viewer.age(now)
-	s.current = &binding{source: before.source, format: before.format, times: before.times}
+	s.current = &binding{source: before.source, format: before.format, times: before.times, keyframeDue: before.keyframeDue}
 	s.lastAt = now // the last packet sent arrived long ago
 	s.lastMapping, s.ahead = timeMapping{}, 0
 }
@@ -344,7 +348,7 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 		if s.checksums == nil {
 			s.checksums = new(checksumLog)
 		}
-		s.checksums.record(p, h.timestamp, index)
+		s.checksums.record(p, h.timestamp, index, v.age(now))
 	}
 	if p.MarkerAdded {
 		s.recordAddedMarker(index)

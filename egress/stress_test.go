@@ -167,7 +167,10 @@ func (e *stressClient) nack() []byte {
 		from := s.newest - mrand.Uint64N(100)
 		var seqs []uint16
 		for i := range mrand.Uint64N(20) {
-			seqs = append(seqs, uint16(from+i))
+			// The copy of a packet that is still in the shard's batch would overtake those before it.
+			if !e.strict || from+i <= s.newest {
+				seqs = append(seqs, uint16(from+i))
+			}
 		}
 		if len(seqs) == 0 {
 			return nil

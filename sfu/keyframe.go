@@ -81,7 +81,7 @@ func (t *Track) markKeyframe(p *egress.Packet, c *bitstream.Content, wire uint64
 	first := cmp.Or(t.firstHeld(p), p)
 	first.Key = true
 	if !t.hasKey || p.Timestamp != t.keyTime {
-		t.gop.onKeyframe(p.Arrived)
+		t.gop.onKeyframe(p.Arrived, p.Timestamp, t.cfg.Codec.ClockRate)
 	}
 	t.hasKey, t.keyTime, t.keySeq = true, p.Timestamp, first.Seq
 	if t.params.known() {

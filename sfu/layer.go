@@ -2,8 +2,10 @@ package sfu
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
@@ -240,17 +242,31 @@ func (t *Track) readFrameSize(nals *bitstream.NALs, payload []byte) {
 	}
 }
 
-// gop measures a track's keyframe interval. It is guarded by the track's lock.
+// gop measures a track's keyframe interval. It is guarded by the track's lock, except for next.
 type gop struct {
 	start    time.Time
 	interval time.Duration // between the last two keyframes; 0 if unknown
+
+	timestamp uint32 // of the last keyframe
+	next      atomic.Pointer[time.Time]
 }
 
-func (g *gop) onKeyframe(now time.Time) {
+func (g *gop) onKeyframe(now time.Time, timestamp, clockRate uint32) {
 	if !g.start.IsZero() {
 		g.interval = now.Sub(g.start)
+		// Timestamps predict better than arrivals, because an encoder may begin with a burst.
+		g.next.Store(new(now.Add(rtptime.Duration32(int32(timestamp-g.timestamp), max(1, clockRate)))))
 	}
-	g.start = now
+	g.start, g.timestamp = now, timestamp
+}
+
+// NextKeyframe returns when the track's next keyframe arrives if the last interval is repeated, or
+// false if there has been none. See [egress.Stream.ProtectNextKeyframe].
+func (t *Track) NextKeyframe() (time.Time, bool) {
+	if next := t.gop.next.Load(); next != nil {
+		return *next, true
+	}
+	return time.Time{}, false
 }
 
 // LayerInfo is a snapshot of one layer.

@@ -11,8 +11,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/pion/webrtc/v4"
-
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
@@ -200,29 +198,4 @@ func (e *Endpoint) open(
 		return nil, err
 	}
 	return s, nil
-}
-
-// sink returns the viewer's sink for a kind of media, or nil if it does not receive
-// that kind.
-func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.Sink {
-	stream := v.Stream(kind)
-	if stream == nil {
-		return nil
-	}
-	for _, section := range sections {
-		if section.Kind == kind {
-			return &sfu.Sink{Stream: stream, Format: section.Format, LacksProfile: section.LacksProfile}
-		}
-	}
-	return nil
-}
-
-// withoutRED makes a sink receive plain Opus.
-func withoutRED(s *sfu.Sink) {
-	negotiated := s.Format
-	s.Format = func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
-		f, ok := negotiated(c)
-		f.REDPayloadType = 0
-		return f, ok
-	}
 }

@@ -85,6 +85,9 @@ func (l Latency) apply(video *egress.Stream, q offerQuery, retime bool) {
 	if retime {
 		video.RetimeStart()
 	}
+	if l != LatencyLowest && q.budget == "" && !q.resumed {
+		video.ProtectNextKeyframe()
+	}
 	if least, most, ok := l.playoutDelay(); ok {
 		video.SetPlayoutDelay(least, most)
 	} else if q.budget == "" { // in a call, delay is worse than a short freeze

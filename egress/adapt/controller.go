@@ -11,9 +11,14 @@ const (
 	// hysteresis.
 	headroom = 108
 	// Video is paused when the link has carried less than pauseBelow per cent of the lowest rung
-	// for pauseAfter, or has been saturated for saturatedPause windows in a row.
+	// for pauseAfter, or has been saturated for saturatedPause windows in a row. If it has carried
+	// that rung before, it must also be pauseDebt of video behind. After a smaller dip,
+	// retransmissions catch up sooner than a pause would end. What waits in the link's queue only
+	// slows the picture down, and does not count up to maxQueuedDebt.
 	pauseBelow     = 85
 	pauseAfter     = time.Second
+	pauseDebt      = 500 * time.Millisecond
+	maxQueuedDebt  = time.Second
 	saturatedPause = 2
 	// urgentTime is how long a Choice stays Urgent. settleTime is how long after a
 	// change loss is attributed to the previous rung.
@@ -39,6 +44,7 @@ type Controller struct {
 	prober    prober
 	choice    Choice
 	last      [1]Rung // the rung in use before a pause
+	mayBeDip  bool    // the link carried that rung, and no probe has tried it since
 
 	// known is the rate that the link last carried, at knownAt. constrained is set if
 	// that rate was its capacity.
@@ -81,6 +87,9 @@ func (c *Controller) Step(in *Input) Decision {
 		found = c.reports.observe(in, rateAt(in.Ladder, at))
 	}
 	if found.cause == Loss && c.choice.Limited && c.choice.Cause != Recovered && in.Now-c.changed < settleTime {
+		found = limit{}
+	}
+	if c.choice.Paused() && c.prober.probe != (Probe{}) { // the estimator's window includes the idle time before it
 		found = limit{}
 	}
 	if found.cause != "" {
@@ -176,7 +185,7 @@ func (c *Controller) down(in *Input, at int, found limit) {
 		c.move(in, min(max(bestFit(in.Ladder, found.rate), at+1), lowest), found.cause)
 	case c.shouldPause(in.Now, found, rate):
 		c.blockIfFailed(in, at, found)
-		c.last[0] = in.Ladder[lowest]
+		c.last[0], c.mayBeDip = in.Ladder[lowest], c.hasCarriedRung()
 		c.move(in, lowest+1, found.cause)
 	}
 	if in.Now >= c.urgent { // otherwise this feedback predates stopping the video
@@ -188,17 +197,18 @@ func (c *Controller) down(in *Input, at int, found limit) {
 	}
 }
 
-// shouldPause reports whether to pause video. That requires a queue, because loss may
-// affect only large packets, and transport-wide feedback, because nothing else shows
-// when to resume.
+// shouldPause reports whether to pause video. That requires a queue or a policer, because
+// other loss may affect only large packets, and transport-wide feedback, because nothing else
+// shows when to resume.
 func (c *Controller) shouldPause(now time.Duration, found limit, lowest int64) bool {
-	if found.cause != Congestion || c.feedback() != TransportCC {
+	switch {
+	case c.feedback() != TransportCC:
 		return false
-	}
-	if c.estimator.saturatedWindows >= saturatedPause {
+	case found.cause != Congestion:
+		return c.estimator.policedWindows >= saturatedPause
+	case c.estimator.saturatedWindows >= saturatedPause:
 		return true
-	}
-	if found.rate >= percent(lowest, pauseBelow) {
+	case found.rate >= percent(lowest, pauseBelow):
 		return false
 	}
 	if c.starvedLast == 0 || now-c.starvedLast > pauseAfter {
@@ -207,8 +217,13 @@ func (c *Controller) shouldPause(now time.Duration, found limit, lowest int64) b
 	c.starvedLast = now
 	// With jitter, single findings can be low although the link has carried the video between them.
 	carried := c.estimator.total.since(c.starvedFrom).rate()
-	return now-c.starved >= pauseAfter && (carried < percent(lowest, pauseBelow) || carried < audioRate)
+	debt := (now - c.starved) * time.Duration(100-100*carried/lowest) / 100
+	isBrief := c.hasCarriedRung() && debt < pauseDebt+min(c.estimator.queue, maxQueuedDebt)
+	return now-c.starved >= pauseAfter && (carried < percent(lowest, pauseBelow) && !isBrief || carried < audioRate)
 }
+
+// hasCarriedRung reports whether the link carried the rung for some time before it became too slow.
+func (c *Controller) hasCarriedRung() bool { return c.starved-c.changed >= settleTime }
 
 // blockIfFailed blocks a rung that failed its trial. A link that fell to less than half
 // the rung's rate is exempt: it has changed and may recover just as quickly.
@@ -275,7 +290,11 @@ func (c *Controller) continueProbing(in *Input, at, best int, goal int64) {
 	}
 	switch to := max(best, fit); {
 	case to > best && result == passed && p.target < min(goal, maxProbe):
-		p.start(in.Now, min(goal, percent(max(p.proven, percent(p.target, 75)), nextStep)), c.estimator.background)
+		next := percent(max(p.proven, percent(p.target, 75)), nextStep)
+		if c.choice.Paused() && c.mayBeDip { // a link that improves after a dip is usually back to normal
+			next, c.mayBeDip = max(next, percent(c.last[0].Rate, overshoot)), false
+		}
+		p.start(in.Now, min(goal, next), c.estimator.background)
 	case to < at && (!c.choice.Paused() || result == passed || p.proven >= audioRate):
 		c.move(in, to, Recovered)
 	default:

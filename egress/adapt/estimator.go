@@ -18,6 +18,9 @@ const (
 	// policerLoss is the loss, in thousandths, that is too high to be random even
 	// without a queue.
 	policerLoss = 330
+	// Retransmissions make a policer that is too slow lose policedLoss thousandths or more. Unlike a link
+	// that loses all large packets, it still carries policedAbove per cent of the video.
+	policedLoss, policedAbove = 500, 30
 	// A saturated link loses at least saturatedLoss thousandths, and carries less than saturatedBelow
 	// per cent of the video. The margin exceeds the error of a rung's rate.
 	saturatedLoss, saturatedBelow = 50, 97
@@ -76,6 +79,7 @@ type estimator struct {
 
 	saturated        limit // found in the last window
 	saturatedWindows int   // in a row
+	policedWindows   int   // in a row, in which a policer seemed too slow for the video
 
 	acknowledged int64 // rate of the last second
 	background   int64 // loss without a queue, in thousandths
@@ -178,6 +182,10 @@ func (e *estimator) detectLoss(t *Transport, sending int64) (found limit) {
 		e.saturatedWindows++
 	} else {
 		e.saturatedWindows = 0
+	}
+	e.policedWindows++
+	if w.loss() < policedLoss || w.rate() >= percent(sending, pauseBelow) || w.rate() < percent(sending, policedAbove) {
+		e.policedWindows = 0
 	}
 	switch {
 	case w.loss() >= policerLoss && w.lost >= 25 && 3*e.losing >= 2*e.reports:

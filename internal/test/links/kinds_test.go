@@ -41,6 +41,22 @@ func TestKindsOfLink(t *testing.T) {
 		{"a dip with little to spare", linkFaults{rtt: 70 * ms, rate: 1.21e6, queue: 90 * ms, dip: periodic{3 * second, 20 * second}, dipRate: 0.6e6}, 60, func(got, _ result) bool {
 			return got.frozen <= 8*second
 		}},
+		{"mild dips", linkFaults{rtt: 65 * ms, rate: 3e6, queue: 200 * ms, dip: periodic{2 * second, 9 * second}, dipRate: 0.9e6}, 120, func(got, plain result) bool {
+			return got.still() <= plain.still() && got.lostAudio < plain.lostAudio
+		}},
+		{"dips that a deep queue absorbs", linkFaults{rtt: 60 * ms, rate: 2.2e6, queue: 1500 * ms, dip: periodic{4 * second, 12 * second}, dipRate: 0.85e6}, 120, freezesNoLonger},
+		{"a policer", linkFaults{rtt: 50 * ms, rate: 1.5e6, bucket: 30000}, 250, func(got, _ result) bool {
+			return got.still() <= second && got.traffic < 1.15
+		}},
+		{"a policer with loss", linkFaults{rtt: 85 * ms, rate: 1.4e6, bucket: 12000, loss: 0.02}, 120, func(got, plain result) bool {
+			return got.still() <= plain.still()
+		}},
+		{"a policer that is too slow", linkFaults{rtt: 50 * ms, rate: 0.8e6, bucket: 30000}, 60, func(got, plain result) bool {
+			return got.longest <= 5*second && got.lostAudio < plain.lostAudio
+		}},
+		{"loss that could pass for a policer's", linkFaults{rtt: 90 * ms, loss: 0.35}, 60, func(got, plain result) bool {
+			return got.still() <= plain.still()+2*second && got.traffic > 1
+		}},
 		{"dips", linkFaults{rtt: 45 * ms, rate: 4e6, queue: 300 * ms, dip: periodic{3 * second, 10 * second}, dipRate: 0.7e6}, 250, func(got, plain result) bool {
 			const dips, recovery = 3, second
 			return got.frozen <= dips*(3*second+recovery) && got.lostAudio < plain.lostAudio
@@ -74,6 +90,35 @@ func TestResumesAfterAnOutageOfAFastStream(t *testing.T) {
 				t.Errorf("got %v, want at most 500ms more frozen than the outage", got)
 			}
 		})
+	}
+}
+
+func TestPeaksOfTheStreamWaitForTheLink(t *testing.T) {
+	s := scenario{
+		seed: 1, stream: stream{rate: 0.5e6, interval: 60, keyframe: 2, variation: 0.25, peak: periodic{1500 * ms, 8 * second}, peakRate: 2.8e6},
+		link: linkFaults{rtt: 40 * ms, rate: 2.5e6, queue: 60 * ms}, client: chromium, join: 2100 * ms, watch: 35 * second,
+	}
+	if got, plain := s.playSluice(t), s.play(t, newForwarder); got.frozen > plain.frozen || got.lostAudio > plain.lostAudio/2 {
+		t.Errorf("got %v, want no more freezes and half the lost audio of the forwarder's %v", got, plain)
+	}
+}
+
+// Nothing tells that the start of such a player is too fast, or not before it has lost a keyframe.
+func TestUnmeasuredStartCostsNoKeyframe(t *testing.T) {
+	for _, c := range []client{gstreamer, minimal} {
+		for join := 4250 * ms; join < 8*second; join += 500 * ms {
+			t.Run(fmt.Sprint(c.name, " at ", join), func(t *testing.T) {
+				t.Parallel()
+				s := scenario{
+					seed: 1, stream: stream{rate: 1e6, interval: 120, keyframe: 4, variation: 0.25},
+					link: linkFaults{rtt: 50 * ms, rate: 1.35e6, queue: 180 * ms}, client: c, join: join, watch: 12 * second,
+				}
+				got, plain := s.playSluice(t), s.play(t, newForwarder)
+				if got.still() > plain.still()+200*ms || got.delay > plain.delay+40*ms {
+					t.Errorf("got %v, want no worse than the forwarder's %v", got, plain)
+				}
+			})
+		}
 	}
 }
 

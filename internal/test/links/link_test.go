@@ -18,6 +18,7 @@ type linkFaults struct {
 	dipRate    float64
 	detour     periodic // makes the round trip detourRTT
 	detourRTT  time.Duration
+	bucket     int           // in bytes; if it is set, a policer enforces the rate instead of a queue
 	jitter     time.Duration // the mean of a random delay toward the viewer, which keeps the order
 }
 
@@ -96,13 +97,24 @@ func (l *link) down(now time.Duration, size int, media *label) (arrival time.Dur
 	if l.dip.remaining(now-l.start) > 0 {
 		rate = l.dipRate
 	}
-	if rate > 0 {
+	switch {
+	case l.bucket > 0:
+		idleAt := max(l.idleAt, now) + sendingTime(size, rate)
+		if idleAt-now > sendingTime(l.bucket, rate) {
+			return 0, "dropped by the policer"
+		}
+		l.idleAt = idleAt
+	case rate > 0:
 		if l.idleAt-now > l.queue {
 			return 0, "dropped by the queue"
 		}
-		l.idleAt = max(l.idleAt, now) + time.Duration(float64(8*size)/rate*float64(second))
+		l.idleAt = max(l.idleAt, now) + sendingTime(size, rate)
 		now = l.idleAt
 	}
 	l.latest = max(l.latest, now+time.Duration(float64(l.jitter)*rand.New(rand.NewPCG(name*0x9e3779b97f4a7c15, l.seed)).ExpFloat64()))
 	return l.latest + l.oneWay(now), ""
+}
+
+func sendingTime(bytes int, rate float64) time.Duration {
+	return time.Duration(float64(8*bytes) / rate * float64(second))
 }

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	seedList   = flag.String("seeds", "0-19,10297,10639"+testwait.Size("", ",+1000"), "the seeds, such as 0-99,417, or +500 for new ones")
+	seedList   = flag.String("seeds", "0-19,248,10297,10639"+testwait.Size("", ",+1000"), "the seeds, such as 0-99,417, or +500 for new ones")
 	showEvents = flag.Bool("events", false, "print each loss, request and freeze of Sluice's viewer")
 )
 

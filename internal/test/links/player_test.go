@@ -129,6 +129,9 @@ func (p *player) receiveVideo(packet *rtp.Packet) {
 }
 
 func (p *player) sendNACKs() {
+	if p.w.client.withoutNACK {
+		clear(p.missing)
+	}
 	var due []uint16
 	for _, n := range slices.Sorted(maps.Keys(p.missing)) {
 		switch r := p.missing[n]; {

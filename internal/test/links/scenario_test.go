@@ -23,12 +23,15 @@ type client struct {
 	transportFeedback bool
 	playoutDelay      bool
 	redundancy        bool // RED and FlexFEC
+	withoutNACK       bool
 }
 
 var (
 	chromium = client{name: "chromium", transportFeedback: true, playoutDelay: true, redundancy: true}
 	firefox  = client{name: "firefox", transportFeedback: true, playoutDelay: true}
 	minimal  = client{name: "minimal"}
+	// gstreamer is webrtcbin by default. With do-nack, it still sends few in its first seconds.
+	gstreamer = client{name: "gstreamer", withoutNACK: true}
 )
 
 func scenarioOf(seed uint64) scenario {

@@ -85,6 +85,7 @@ func (s *sluice) join() {
 	}
 	s.viewer = s.plane.NewViewer(egress.ViewerConfig{CNAME: "c", Streams: []egress.StreamConfig{audio, video}})
 	must(0, s.viewer.Start(s.keys, netip.MustParseAddrPort("192.0.2.1:5000")))
+	s.viewer.Stream("video").ProtectNextKeyframe()
 	if c.playoutDelay {
 		s.viewer.Stream("video").RetimeStart()
 		s.viewer.Stream("video").AdaptPlayoutDelay()
@@ -93,6 +94,9 @@ func (s *sluice) join() {
 		return &sfu.Sink{Stream: s.viewer.Stream(kind), Format: func(webrtc.RTPCodecCapability) (egress.Format, bool) { return f, true }}
 	}
 	vp8 := egress.Format{PayloadType: videoType, RTXPayloadType: rtxType, ClockRate: 90000, NACK: true}
+	if !c.transportFeedback && !c.playoutDelay {
+		vp8.RTXPayloadType = 0
+	}
 	must(s.rooms.Subscribe("show", "", sfu.SubscriptionConfig{})).Start(sink("audio", opus), sink("video", vp8))
 	s.settle()
 }

@@ -25,10 +25,12 @@ const (
 
 // stream is fake VP8 and Opus from an encoder that ignores keyframe requests, as OBS and ffmpeg do.
 type stream struct {
-	rate      float64 // of the video, in bit/s
-	interval  int     // frames between keyframes
-	keyframe  float64 // its size, in other frames
-	variation float64 // of the size of a frame
+	rate      float64  // of the video, in bit/s
+	interval  int      // frames between keyframes
+	keyframe  float64  // its size, in other frames
+	variation float64  // of the size of a frame
+	peak      periodic // raises the rate to peakRate
+	peakRate  float64
 }
 
 // wireRate returns the rate of audio and video with their headers.
@@ -66,7 +68,11 @@ type encoder struct {
 }
 
 func (e *encoder) videoFrame(n int) (packets []*rtp.Packet) {
-	size := e.rate / 8 / 30 * float64(e.interval) / (float64(e.interval) - 1 + e.keyframe)
+	rate := e.rate
+	if e.peak.remaining(time.Duration(n)*frameTime) > 0 {
+		rate = e.peakRate
+	}
+	size := rate / 8 / 30 * float64(e.interval) / (float64(e.interval) - 1 + e.keyframe)
 	start := []byte{0x10, 1} // the payload descriptor, and the beginning of the frame
 	if n%e.interval == 0 {
 		size, start = size*e.keyframe, []byte{0x10, 0x10, 0, 0, 0x9d, 1, 0x2a, 0x80, 2, 0x68, 1}

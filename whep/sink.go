@@ -1,0 +1,51 @@
+package whep
+
+import (
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// sink returns the viewer's sink for a kind of media, or nil if it does not receive
+// that kind.
+func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.Sink {
+	stream := v.Stream(kind)
+	if stream == nil {
+		return nil
+	}
+	for _, section := range sections {
+		if section.Kind != kind {
+			continue
+		}
+		s := &sfu.Sink{Stream: stream, Format: section.Format, LacksProfile: section.LacksProfile}
+		if !needsRTX(section) {
+			restrictFormat(s, func(f *egress.Format) { f.RTXPayloadType, f.NACK = 0, f.NACK || f.RTXPayloadType != 0 })
+		}
+		return s
+	}
+	return nil
+}
+
+// needsRTX reports whether a retransmission's header may differ from the original's. Other viewers get
+// the original again, even if they have negotiated RTX. Once GStreamer has received RTX, it has time for
+// only one request for each packet, and freezes whenever that request is lost.
+func needsRTX(s session.ViewerSection) bool {
+	return s.Extensions[egress.ExtensionTransportCC] != 0 || s.Extensions[egress.ExtensionPlayoutDelay] != 0
+}
+
+// withoutRED makes a sink receive plain Opus.
+func withoutRED(s *sfu.Sink) {
+	restrictFormat(s, func(f *egress.Format) { f.REDPayloadType = 0 })
+}
+
+// restrictFormat changes each format that a sink has negotiated.
+func restrictFormat(s *sfu.Sink, change func(*egress.Format)) {
+	negotiated := s.Format
+	s.Format = func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+		f, ok := negotiated(c)
+		change(&f)
+		return f, ok
+	}
+}

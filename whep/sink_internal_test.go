@@ -1,0 +1,43 @@
+package whep
+
+import (
+	"log/slog"
+	"net/netip"
+	"testing"
+
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/session"
+)
+
+type discardingSocket struct{}
+
+func (discardingSocket) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) {
+	return len(b), nil
+}
+
+func TestRTXFollowsTheExtensions(t *testing.T) {
+	plane := egress.NewPlane(slog.New(slog.DiscardHandler), discardingSocket{})
+	defer plane.Close()
+	v := plane.NewViewer(egress.ViewerConfig{Streams: []egress.StreamConfig{{Kind: "video", SSRC: 1, RTXSSRC: 2}}})
+	vp8 := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
+	codec := session.Codec{RTXPayloadType: 97}
+	codec.RTPCodecCapability, codec.PayloadType = vp8, 96
+	for _, tt := range []struct {
+		name       string
+		extensions map[egress.ExtensionKind]uint8
+		rtx        bool
+	}{
+		{"a browser", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1, egress.ExtensionPlayoutDelay: 2}, true},
+		{"pion", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1}, true},
+		{"GStreamer", nil, false},
+	} {
+		sections := []session.ViewerSection{
+			{Kind: "audio"}, {Kind: "video", SSRC: 1, RTXSSRC: 2, Codecs: []session.Codec{codec}, Extensions: tt.extensions},
+		}
+		if f, ok := sink("video", v, sections).Format(vp8); !ok || (f.RTXPayloadType != 0) != tt.rtx || !tt.rtx && !f.NACK {
+			t.Errorf("%s: got %+v, want retransmissions, and RTX: %t", tt.name, f, tt.rtx)
+		}
+	}
+}
