@@ -43,6 +43,7 @@ type session struct {
 	uplink, downlink *gatewaytest.Link
 	clock            frameClock
 	whep             string
+	url              string // of the viewer's session
 	page             *gatewaytest.Page
 	joined           time.Time
 }
@@ -95,6 +96,11 @@ func (s *session) join(t *testing.T, impair func()) {
 	if err != nil || response.StatusCode != http.StatusCreated {
 		t.Fatalf("got %s, %q and %v, want an answer", response.Status, answer, err)
 	}
+	location, err := response.Location()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.url = location.String()
 	s.page.Eval(fmt.Sprintf("play(%q)", tcpCandidate.ReplaceAll(answer, nil)), nil)
 }
 
