@@ -37,7 +37,7 @@ func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 		leader, _ := n.view.lead.get()
 		return leader == n.voter
 	}
-	return voterTransport{addresses: n, ties: &n.ties, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	return voterTransport{addresses: n, ties: &n.ties, changing: &n.changing, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: maxIdleRaftConns, Timeout: rpcTimeout, Logger: logger,
 		// No pipelining: after a refused request, raft's pipeline can block for good. The
 		// follower then gets heartbeats but no entries, and Shutdown never returns.

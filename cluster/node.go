@@ -84,8 +84,9 @@ type Node struct {
 	feed             *feedServer
 	heartbeatTracker heartbeatTracker
 	ties             tieBreaker
-	unchecked        entryDigest // see checkHistory
-	wasBehind        atomic.Bool // see Outdated
+	changing         atomic.Pointer[raft.Server] // the server that the leader is adding or updating; may be nil
+	unchecked        entryDigest                 // see checkHistory
+	wasBehind        atomic.Bool                 // see Outdated
 	diverged         atomic.Bool
 	pendingJoins     atomic.Int32 // calls of tryJoin
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,7 @@ import (
 var (
 	errWrongPeer = errors.New("cluster: unexpected raft peer")
 	errSuspended = errors.New("cluster: this node or its raft peer is waiting to join")
+	errMoving    = errors.New("cluster: the raft peer's address is changing")
 )
 
 // voterTransport addresses every RPC to NODE@HOST:PORT#VOTER, which is also the
@@ -28,6 +30,7 @@ type voterTransport struct {
 	*raft.NetworkTransport
 	addresses raft.ServerAddressProvider
 	ties      *tieBreaker
+	changing  *atomic.Pointer[raft.Server] // see Node.changing
 }
 
 func (t voterTransport) target(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
@@ -38,7 +41,13 @@ func (t voterTransport) target(id raft.ServerID, address raft.ServerAddress) raf
 }
 
 func (t voterTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, res *raft.AppendEntriesResponse) error {
-	return t.NetworkTransport.AppendEntries(id, t.target(id, at), req, res)
+	err := t.NetworkTransport.AppendEntries(id, t.target(id, at), req, res)
+	// After a success, raft 1.8.0 reads its record of the peer without a lock, while a change of
+	// address writes it. After a failure it takes the lock, and repeats the request.
+	if s := t.changing.Load(); err == nil && s != nil && s.ID == id && s.Address != at && len(req.Entries) > 0 {
+		return errMoving
+	}
+	return err
 }
 
 func (t voterTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestVoteRequest, res *raft.RequestVoteResponse) error {

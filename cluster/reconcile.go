@@ -257,6 +257,8 @@ func (p plan) promote(candidate *memberStatus) membershipChange {
 func addServer(m memberStatus, votes bool) membershipChange {
 	return func(_ context.Context, n *Node) error {
 		id, at := raft.ServerID(m.Voter), raftAddress(m.Node, m.Address)
+		n.changing.Store(&raft.Server{ID: id, Address: at})
+		defer n.changing.Store(nil)
 		if !votes {
 			return n.raft.AddNonvoter(id, at, 0, configChangeTimeout).Error()
 		}
