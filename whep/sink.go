@@ -1,6 +1,8 @@
 package whep
 
 import (
+	"strings"
+
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
@@ -20,7 +22,7 @@ func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.
 			continue
 		}
 		s := &sfu.Sink{Stream: stream, Format: section.Format, LacksProfile: section.LacksProfile}
-		if !needsRTX(section) {
+		if freezesWithRTX(section) {
 			restrictFormat(s, func(f *egress.Format) { f.RTXPayloadType, f.NACK = 0, f.NACK || f.RTXPayloadType != 0 })
 		}
 		return s
@@ -28,11 +30,15 @@ func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.
 	return nil
 }
 
-// needsRTX reports whether a retransmission's header may differ from the original's. Other viewers get
-// the original again, even if they have negotiated RTX. Once GStreamer has received RTX, it has time for
-// only one request for each packet, and freezes whenever that request is lost.
-func needsRTX(s session.ViewerSection) bool {
-	return s.Extensions[egress.ExtensionTransportCC] != 0 || s.Extensions[egress.ExtensionPlayoutDelay] != 0
+// freezesWithRTX reports whether a viewer should get lost packets again as they were, even if it has
+// negotiated RTX. Once GStreamer has received RTX, it has time for only one request for each packet, and
+// freezes whenever that request is lost. Its mids are a kind and a number, such as video0.
+func freezesWithRTX(s session.ViewerSection) bool {
+	number, hasKind := strings.CutPrefix(s.MID, s.Kind)
+	isGStreamer := hasKind && number != "" && strings.Trim(number, "0123456789") == ""
+	// With these, the header of a retransmission may differ from the original's.
+	needsRTX := s.Extensions[egress.ExtensionTransportCC] != 0 || s.Extensions[egress.ExtensionPlayoutDelay] != 0
+	return isGStreamer && !needsRTX
 }
 
 // withoutRED makes a sink receive plain Opus.

@@ -17,7 +17,7 @@ func (discardingSocket) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, err
 	return len(b), nil
 }
 
-func TestRTXFollowsTheExtensions(t *testing.T) {
+func TestOnlyGStreamerGetsNoRTX(t *testing.T) {
 	plane := egress.NewPlane(slog.New(slog.DiscardHandler), discardingSocket{})
 	defer plane.Close()
 	v := plane.NewViewer(egress.ViewerConfig{Streams: []egress.StreamConfig{{Kind: "video", SSRC: 1, RTXSSRC: 2}}})
@@ -25,16 +25,18 @@ func TestRTXFollowsTheExtensions(t *testing.T) {
 	codec := session.Codec{RTXPayloadType: 97}
 	codec.RTPCodecCapability, codec.PayloadType = vp8, 96
 	for _, tt := range []struct {
-		name       string
+		name, mid  string
 		extensions map[egress.ExtensionKind]uint8
 		rtx        bool
 	}{
-		{"a browser", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1, egress.ExtensionPlayoutDelay: 2}, true},
-		{"pion", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1}, true},
-		{"GStreamer", nil, false},
+		{"a browser", "1", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1, egress.ExtensionPlayoutDelay: 2}, true},
+		{"a player without extensions", "1", nil, true},
+		{"a player with named sections", "video", nil, true},
+		{"GStreamer with transport-cc", "video0", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1}, true},
+		{"GStreamer", "video0", nil, false},
 	} {
 		sections := []session.ViewerSection{
-			{Kind: "audio"}, {Kind: "video", SSRC: 1, RTXSSRC: 2, Codecs: []session.Codec{codec}, Extensions: tt.extensions},
+			{Kind: "audio"}, {Kind: "video", MID: tt.mid, SSRC: 1, RTXSSRC: 2, Codecs: []session.Codec{codec}, Extensions: tt.extensions},
 		}
 		if f, ok := sink("video", v, sections).Format(vp8); !ok || (f.RTXPayloadType != 0) != tt.rtx || !tt.rtx && !f.NACK {
 			t.Errorf("%s: got %+v, want retransmissions, and RTX: %t", tt.name, f, tt.rtx)
