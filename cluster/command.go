@@ -47,35 +47,6 @@ const (
 	lastKind = putEntryV5
 )
 
-// Command versions. Version 1 added removeNode.
-const (
-	tableVersion   = 2 // added entries, and the room fields of Room.hasV2Fields
-	itemVersion    = 3 // added items, and the room fields of Room.hasV3Fields
-	creatorVersion = 4 // added Item.Version, shareTable, and the room fields of Room.hasV4Fields
-	changeVersion  = 5 // added Node.ChangeRoom, resetClock and linkTable
-	commandVersion = changeVersion
-)
-
-// needs returns the command version that introduced k.
-func (k kind) needs() int {
-	switch {
-	case k > lastKind:
-		return commandVersion + 1
-	case k > putEntryV4:
-		return changeVersion
-	case k > updateRoomV3:
-		return creatorVersion
-	case k > updateRoomV2:
-		return itemVersion
-	case k > removeNode:
-		return tableVersion
-	case k > unrevoke:
-		return 1
-	default:
-		return 0
-	}
-}
-
 // operation returns the oldest kind that does the same as k.
 func (k kind) operation() kind {
 	switch k {

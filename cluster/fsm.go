@@ -28,6 +28,7 @@ type machine struct {
 	dir      string
 	log      *slog.Logger
 	onChange func(Change)
+	notifyMu sync.Mutex   // held while onChange runs; see Node.learnOwner
 	fault    func() error // injects write errors in tests; otherwise nil
 
 	mu      sync.Mutex // guards current and the references of every stateFile
@@ -69,18 +70,6 @@ var (
 	appliedKey = []byte("applied")
 	clockKey   = []byte("clock")
 	schemaKey  = []byte("schema")
-)
-
-// Schemas of the state. A state keeps baseSchema, which older nodes can read,
-// until a command of version 2 or later is applied.
-const (
-	oldSchema     = 1 // still read
-	baseSchema    = 2 // packs owners
-	tableSchema   = 3 // holds data of command version 2
-	itemSchema    = 4 // holds data of command version 3
-	creatorSchema = 5 // holds data of command version 4
-	changeSchema  = 6 // holds data of command version 5
-	schema        = changeSchema
 )
 
 // baseBuckets returns the buckets that every schema has.
@@ -277,6 +266,8 @@ func (m *machine) notify(changes []Change) {
 	if m.onChange == nil || !m.notifying.Load() {
 		return
 	}
+	m.notifyMu.Lock()
+	defer m.notifyMu.Unlock()
 	for _, c := range changes {
 		m.onChange(c)
 	}

@@ -216,7 +216,7 @@ func TestItemUpgradeRace(t *testing.T) {
 	}
 }
 
-// Version 2 accepts schemas up to 3, and log entry types with v2Flag.
+// Version 2 accepts schemas up to 3, and log entry types with the flag 0x80.
 func TestItemFormats(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, nil)
@@ -225,7 +225,7 @@ func TestItemFormats(t *testing.T) {
 		applied(t, m, l)
 		stored := encodeEntry(l)
 		decoded, err := decodeEntry(l.Index, stored)
-		if readable := raft.LogType(stored[12]&^v2Flag) <= raft.LogConfiguration; readable == (k >= updateRoomV3) || err != nil || decoded.Type != l.Type {
+		if readable := raft.LogType(stored[12]&^0x80) <= raft.LogConfiguration; readable == (k >= updateRoomV3) || err != nil || decoded.Type != l.Type {
 			t.Errorf("kind %d: got type %#x, decoded as %v, %v", k, stored[12], decoded.Type, err)
 		}
 		(&Node{machine: m}).read(func(tx *bbolt.Tx) {

@@ -331,30 +331,10 @@ func indexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 // the extensions and the data.
 const entryHeader = 4 + 8 + 1 + 8 + 4
 
-// These flags mark the version of a command in the type byte. An older version then
-// refuses to open the log, where it would otherwise skip the command.
-const (
-	v2Flag = 0x80
-	v3Flag = 0x40
-	v4Flag = 0x20
-	v5Flag = 0x10
-)
-
 func encodeEntry(l *raft.Log) []byte {
 	b := make([]byte, 4, entryHeader+len(l.Extensions)+len(l.Data))
 	b = binary.BigEndian.AppendUint64(b, l.Term)
-	logType := byte(l.Type)
-	switch gatedVersion(l) {
-	case tableVersion:
-		logType |= v2Flag
-	case itemVersion:
-		logType |= v3Flag
-	case creatorVersion:
-		logType |= v4Flag
-	case changeVersion:
-		logType |= v5Flag
-	}
-	b = append(b, logType)
+	b = append(b, byte(l.Type)|versions[gatedVersion(l)].logFlag)
 	var at int64
 	if !l.AppendedAt.IsZero() {
 		at = l.AppendedAt.UnixNano()
@@ -383,7 +363,7 @@ func decodeEntry(index uint64, v []byte) (raft.Log, error) {
 		return raft.Log{}, fmt.Errorf("%w: log entry %d", ErrDamaged, index)
 	}
 	l := raft.Log{
-		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ (v2Flag | v3Flag | v4Flag | v5Flag)),
+		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ logFlags()),
 		Data: append([]byte{}, rest[extensions:]...), // bbolt's slices are valid only during the transaction
 	}
 	if extensions > 0 {

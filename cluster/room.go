@@ -75,23 +75,6 @@ const (
 	MixPictureInPicture = "pip"
 )
 
-// hasV2Fields reports whether r uses a field that command version 1 lacks.
-func (r Room) hasV2Fields() bool {
-	return r.Public || r.Guests != nil || r.MemberProof != "" ||
-		r.Transcode || r.HLS || r.Backup != "" || r.ProgramAudio != "" || r.Mix != nil ||
-		r.Direct || r.WaitingRoom || r.E2EE
-}
-
-// hasV3Fields reports whether r uses a field that command version 2 lacks.
-func (r Room) hasV3Fields() bool {
-	return r.RTSP || r.Title != "" || r.Poster != "" || r.Listed || r.Latency != ""
-}
-
-// hasV4Fields reports whether r uses a field that command version 3 lacks.
-func (r Room) hasV4Fields() bool {
-	return r.Mix != nil && r.Mix.Holder != "" || r.DVR != nil || r.ReconnectWindow != 0 || r.Captions != ""
-}
-
 // Revocation invalidates tokens before they expire. A token is revoked if it matches
 // every non-empty one of TokenID, Identity, Room and Before. At least one must be set.
 type Revocation struct {

@@ -36,20 +36,7 @@ func outdated(members []Member, version int) (names []string) {
 }
 
 // minVersion returns the command version that a node needs to hold this state.
-func minVersion(tx *bbolt.Tx) int {
-	switch stored := getUint(tx, schemaKey); {
-	case stored >= changeSchema:
-		return changeVersion
-	case stored >= creatorSchema:
-		return creatorVersion
-	case stored >= itemSchema:
-		return itemVersion
-	case stored >= tableSchema:
-		return tableVersion
-	default:
-		return 0
-	}
-}
+func minVersion(tx *bbolt.Tx) int { return versionOfSchema(getUint(tx, schemaKey)) }
 
 // isGated reports whether k must wait until every member knows it.
 func (k kind) isGated() bool { return k <= lastKind && k.needs() >= tableVersion }
@@ -65,8 +52,7 @@ func (t *txn) runGated(c command) result {
 	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), needs); len(old) > 0 {
 		return result{Code: upgrade, Outdated: old}
 	}
-	raised := map[int]uint64{tableVersion: tableSchema, itemVersion: itemSchema, creatorVersion: creatorSchema, changeVersion: changeSchema}[needs]
-	t.recordErr(putUint(t.tx, schemaKey, raised))
+	t.recordErr(putUint(t.tx, schemaKey, versions[needs].schema))
 	t.listsChanged = true
 	return t.run(c)
 }

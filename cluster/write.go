@@ -19,31 +19,13 @@ const writeTimeout = 3 * time.Second
 // CreateRoom creates a room. If the name is taken, it returns ErrExists and the
 // existing room.
 func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, error) {
-	k := createRoom
-	switch {
-	case room.hasV4Fields():
-		k = createRoomV4
-	case room.hasV3Fields():
-		k = createRoomV3
-	case room.hasV2Fields():
-		k = createRoomV2
-	}
-	return n.writeRoom(ctx, k, req, roomBody{Room: room})
+	return n.writeRoom(ctx, room.version().createRoom, req, roomBody{Room: room})
 }
 
 // UpdateRoom replaces the settings of a room. If ifRevision is not zero and is not the
 // room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
-	k := updateRoom
-	switch {
-	case room.hasV4Fields():
-		k = updateRoomV4
-	case room.hasV3Fields():
-		k = updateRoomV3
-	case room.hasV2Fields():
-		k = updateRoomV2
-	}
-	return n.writeRoom(ctx, k, req, roomBody{Room: room, IfRevision: ifRevision})
+	return n.writeRoom(ctx, room.version().updateRoom, req, roomBody{Room: room, IfRevision: ifRevision})
 }
 
 // DeleteRoom deletes a room. If ifRevision is not zero and is not the room's revision,

@@ -3,6 +3,7 @@ package room
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -77,13 +78,13 @@ type Change struct {
 }
 
 // IsModeration reports whether the change sets nothing but the lock, the waiting room and
-// what is on air. The grant moderate is enough for such a change.
+// what is on air. The grant moderate is enough for such a change, and for no other field.
 func (c Change) IsModeration() bool {
-	administration := c.Name.Set || c.Wait.Set || c.Conflict.Set || c.MaxPublications.Set || c.MaxViewers.Set || c.History.Set ||
-		c.Password.Set || c.Members.Set || c.Record.Set || c.Public.Set || c.Guests.Set || c.MemberProof.Set || c.Transcode.Set || c.HLS.Set ||
-		c.RTSP.Set || c.Latency.Set || c.Direct.Set || c.E2EE.Set || c.Title.Set || c.Poster.Set || c.Listed.Set ||
-		c.DVR.Set || c.ReconnectWindow.Set || c.Captions.Set
-	return (c.Locked.Set || c.WaitingRoom.Set || c.Program.Set || c.Backup.Set || c.ProgramAudio.Set || c.Mix.Set) && !administration
+	moderation := Change{
+		Locked: c.Locked, WaitingRoom: c.WaitingRoom, Program: c.Program, Backup: c.Backup, ProgramAudio: c.ProgramAudio, Mix: c.Mix,
+	}
+	c.Holder, c.Author = "", Author{} // they are not settings
+	return reflect.DeepEqual(c, moderation) && !reflect.DeepEqual(c, Change{})
 }
 
 func (c Change) validate() error {

@@ -3,6 +3,7 @@ package room
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,6 +120,24 @@ func TestInvalidChanges(t *testing.T) {
 		}
 		_, err = c.prepare(t.Context())
 		wantInvalidField(t, body, err)
+	}
+}
+
+func TestModeratorSetsNoOtherField(t *testing.T) {
+	allowed := []string{"locked", "waiting_room", "program", "backup", "program_audio", "mix"}
+	for f := range reflect.TypeFor[Change]().Fields() {
+		key := f.Tag.Get("json")
+		if key == "-" || key == "locked" {
+			continue
+		}
+		c, err := decodeChange(`{"locked":true,"` + key + `":null}`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Holder = "ann"
+		if got, want := c.IsModeration(), slices.Contains(allowed, key); got != want {
+			t.Errorf("%s: got %t, want %t", key, got, want)
+		}
 	}
 }
 
