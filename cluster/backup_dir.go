@@ -122,7 +122,7 @@ func (m *machine) adoptNewerState(ctx context.Context, dir string, store *logSto
 	}
 	copied := filepath.Join(m.dir, "state.db")
 	for _, entry := range entries {
-		isOwnState := strings.HasPrefix(entry.Name(), "fsm-") && !store.divergedAtStart()
+		isOwnState := strings.HasPrefix(entry.Name(), "fsm-") && !divergedAtStart(store)
 		if !isOwnState && entry.Name() != keptStateFile {
 			continue
 		}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -21,20 +20,13 @@ var (
 	errRemoved = errors.New("this node was removed from the cluster")
 )
 
-var (
-	// uncheckedKey holds the entryDigest for checkHistory until that has succeeded. Raft may append
-	// the leader's entries before, so a later start cannot take the last one.
-	uncheckedKey = []byte("SluiceUnchecked")
-	divergedKey  = []byte("SluiceDiverged") // present once the node has left the cluster
-)
-
 // Outdated returns why this node's copy no longer follows the cluster, or nil. It does not report
 // a lost quorum or a partition, which the node cannot tell apart.
 func (n *Node) Outdated() error {
 	switch {
 	case n.port == nil:
 		return nil
-	case n.diverged.Load(), n.view.refusedLeader.Load() != nil:
+	case n.history.isInConflict():
 		return errDiverged
 	case n.view.suspended.Load() && n.self.Load() != nil:
 		return errTaken
@@ -54,21 +46,16 @@ func (n *Node) Outdated() error {
 
 // leaveDiverged ends all exchange with the registries of other nodes, until Recover.
 func (n *Node) leaveDiverged(index uint64) {
-	if n.diverged.Swap(true) {
-		return
-	}
-	n.log.Error("this node has left the cluster", "err", errDiverged, "index", index)
-	n.stop()
-	n.layer.setIsolated(true)
-	n.view.lead.set("")
-	if err := n.store.putStable(divergedKey, indexKey(index)); err != nil {
+	err := n.history.leave(index, func() {
+		n.log.Error("this node has left the cluster", "err", errDiverged, "index", index)
+		n.stop()
+		n.layer.setIsolated(true)
+		n.view.lead.set("")
+	})
+	if err != nil {
 		n.log.Error("this node may not notice after a restart that it has left the cluster", "err", err)
 	}
 }
-
-// divergedAtStart reports whether the node left the cluster before it had compared its history once.
-// Its running state may then be the other side's.
-func (s *logStore) divergedAtStart() bool { return s.has(divergedKey) && s.has(uncheckedKey) }
 
 // lastCommitted returns the last command in the log that is known to be committed.
 func (s *logStore) lastCommitted() entryDigest {
@@ -84,51 +71,30 @@ func (s *logStore) lastCommitted() entryDigest {
 // prepareHistoryCheck chooses the entry for checkHistory. Raft must not have started.
 func (n *Node) prepareHistoryCheck() error {
 	n.store.contradicted = n.leaveDiverged
-	if index, err := n.store.GetUint64(divergedKey); err == nil {
+	index, hasDiverged, err := n.history.load()
+	if hasDiverged {
 		n.leaveDiverged(index)
-		return nil
 	}
-	if text, _ := n.store.Get(uncheckedKey); len(text) > 0 {
-		return json.Unmarshal(text, &n.unchecked)
-	}
-	n.unchecked = n.store.lastCommitted()
-	return n.store.setUnchecked(n.unchecked)
-}
-
-// setUnchecked stores the entry for the next checkHistory, unless an earlier one is still unchecked.
-func (s *logStore) setUnchecked(entry entryDigest) error {
-	if entry.Index == 0 || s.has(uncheckedKey) {
-		return nil
-	}
-	text, err := json.Marshal(entry)
-	if err != nil {
-		return err
-	}
-	return s.putStable(uncheckedKey, text)
-}
-
-func (s *logStore) has(key []byte) bool {
-	value, _ := s.Get(key)
-	return len(value) > 0
+	return err
 }
 
 // checkHistory compares the last entry that was committed before this node started with the
 // leader's. Raft compares only terms, which restored voters use a second time. The node must have registered.
 func (n *Node) checkHistory(ctx context.Context) error {
 	kept, _ := inspectState(filepath.Join(n.machine.dir, keptStateFile))
-	if index := max(n.unchecked.Index, kept); n.Self().Incarnation <= index {
+	if index := max(n.history.atStart.Index, kept); n.Self().Incarnation <= index {
 		n.leaveDiverged(index)
 		return errDiverged
 	}
-	if n.unchecked.Index == 0 {
+	if n.history.atStart.Index == 0 {
 		return nil
 	}
-	err := n.compareHistory(ctx, n.unchecked)
+	err := n.compareHistory(ctx, n.history.atStart)
 	if errors.Is(err, errDiverged) {
 		return err
 	}
 	if err == nil {
-		err = n.store.putStable(uncheckedKey, nil)
+		err = n.history.confirm()
 	}
 	if err != nil { // an older leader has no such endpoint
 		n.log.Debug("the log will be compared with the leader's later", "err", err)

@@ -17,7 +17,9 @@
 //
 // Key-value tables are in entry.go, and item.go keeps the items of rooms in them.
 // peer.go keeps a node that lost its disk from voting, and upgrade.go
-// keeps older nodes away from data they would misread.
+// keeps older nodes away from data they would misread (versions.go). A node whose history
+// differs from the leader's, after a restore, leaves the cluster: historystate.go holds
+// its standing, and ADR 98 lists the checks.
 //
 // # Goroutines
 //

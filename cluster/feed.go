@@ -68,6 +68,10 @@ func (n *Node) serveFeed(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	if n.lacksRequired(r.URL.Query()) {
+		http.Error(w, "this node lacks the follower's last command", http.StatusConflict)
+		return
+	}
 	if !n.addPending() {
 		http.Error(w, "the registry is closed", http.StatusServiceUnavailable)
 		return

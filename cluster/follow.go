@@ -29,10 +29,12 @@ type feedClient struct {
 	log       *slog.Logger
 	view      *clusterView
 	machine   *machine
+	history   *historyState
 	discovery *discovery
 	transport http.RoundTripper
 	clusterID func() string
 	refuses   func(context.Context, nodeAddress, []greeting) bool // see Node.refusesLeader
+	required  func() entryDigest                                  // see Node.requiredHistory
 }
 
 // run asks other nodes for the leader whenever raft knows none, which is always
@@ -53,7 +55,7 @@ func (c *feedClient) run(ctx context.Context) {
 		if c.view.raftReplicates() {
 			_, id := c.view.raft.LeaderWithID()
 			c.view.lead.set(string(id))
-			c.view.refusedLeader.Store(nil)
+			c.history.settle()
 			since = time.Now()
 			warnings.reset()
 			continue
@@ -122,7 +124,7 @@ func (c *feedClient) followFeed(ctx context.Context, node string) error {
 	defer cancel()
 	timeout := time.AfterFunc(feedReadTimeout, cancel)
 	defer timeout.Stop()
-	url := "http://" + node + feedPath + "?after=" + strconv.FormatUint(c.machine.applied.Load(), 10)
+	url := "http://" + node + feedPath + "?after=" + strconv.FormatUint(c.machine.applied.Load(), 10) + "&" + c.required().query()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err

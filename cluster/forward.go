@@ -46,6 +46,10 @@ func (n *Node) forward(ctx context.Context, data []byte) (res result, err error)
 	if err != nil {
 		return result{}, err
 	}
+	if d.Result.Owner != nil && n.machine.lastWriteErr() != nil {
+		n.learnOwner(*d.Result.Owner, d.Index)
+		return d.Result, nil
+	}
 	return d.Result, n.waitApplied(ctx, d.Index)
 }
 
@@ -95,6 +99,9 @@ func (n *Node) waitApplied(ctx context.Context, index uint64) error {
 func (n *Node) apply(ctx context.Context, data []byte) (commitResult, error) {
 	if res := n.checkVersion(data); res.Code != done {
 		return commitResult{Result: res}, nil
+	}
+	if err := n.beginTerm(ctx, n.raft.CurrentTerm()); err != nil {
+		return commitResult{}, err
 	}
 	n.correctClock(ctx, data)
 	res, index, err := n.proposeOnce(ctx, data)

@@ -42,6 +42,9 @@ type historyRequest struct {
 // snapshot is unknown, so the node's own join may stand in for it.
 func (n *Node) lastApplied() entryDigest {
 	joined := n.Self().Incarnation
+	if joined > n.machine.applied.Load() { // the leader has it, but it may continue another history
+		joined = 0
+	}
 	if last := n.machine.lastCommand.Load(); last != nil && last.Index >= joined {
 		return *last
 	}
@@ -52,22 +55,22 @@ func (n *Node) lastApplied() entryDigest {
 // the leader, until ctx is done. If the checks of historygate.go got no answer, a restored leader's
 // entries may have been applied by then, so each comparison includes the last command of the previous one.
 func (n *Node) watchHistory(ctx context.Context) {
-	confirmed := n.unchecked // checkHistory may have got no answer
+	previous := n.history.atStart // checkHistory may have got no answer
 	for {
 		applied := n.machine.progress.wait()
 		_, changed := n.view.lead.get()
 		last := n.lastApplied()
-		err := n.compareHistory(ctx, confirmed, last)
+		err := n.compareHistory(ctx, previous, last)
 		if retry.Sleep(ctx, historyInterval) != nil {
 			return
 		}
 		if err != nil { // there is no leader, or an older one without the endpoint
 			continue
 		}
-		if confirmed == n.unchecked && n.store.has(uncheckedKey) {
-			_ = n.store.putStable(uncheckedKey, nil) // otherwise the next start compares it again
+		if previous == n.history.atStart {
+			_ = n.history.confirm() // otherwise the next start compares it again
 		}
-		confirmed = last
+		previous = last
 		select {
 		case <-ctx.Done():
 			return

@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/url"
 	"slices"
 
 	"github.com/hashicorp/raft"
 )
 
 // Applying an entry of another history can delete video, so histories are compared before any entry
-// is sent: by a leader for each raft connection, and by a follower for each feed. watchHistory
+// is sent: by a leader for each raft connection, and by a follower and its source for each feed. watchHistory
 // covers the comparisons that got no answer.
 
 var errPeerAhead = fmt.Errorf("%w: it has changes that this leader lacks", errWrongPeer)
@@ -29,10 +30,10 @@ func (n *Node) requiredHistory() entryDigest {
 	if n.raft.State() == raft.Leader && len(n.view.servers()) == 1 {
 		return entryDigest{Index: math.MaxUint64}
 	}
-	if last := n.lastApplied(); last.Index > n.unchecked.Index {
+	if last := n.lastApplied(); last.Index > n.history.atStart.Index {
 		return last
 	}
-	return n.unchecked
+	return n.history.atStart
 }
 
 // newHistoryGate returns the check of a raft connection whose peer requires a command. It must
@@ -49,6 +50,35 @@ func (n *Node) newHistoryGate(required entryDigest) func() error {
 		passed = true
 		return nil
 	}
+}
+
+// requiresParam carries a follower's requiredHistory in its request for a feed. Older nodes ignore it.
+const requiresParam = "requires"
+
+func (e entryDigest) query() string {
+	return fmt.Sprintf("%s=%d.%d.%d", requiresParam, e.Index, e.Term, e.Sum)
+}
+
+// lacksRequired reports whether this node must not feed a follower, which may have been unable to ask the leader.
+func (n *Node) lacksRequired(query url.Values) bool {
+	var required entryDigest
+	if _, err := fmt.Sscanf(query.Get(requiresParam), "%d.%d.%d", &required.Index, &required.Term, &required.Sum); err != nil {
+		return false
+	}
+	isBehind := required.Term != 0 && required.Index > max(n.raft.LastIndex(), n.machine.applied.Load())
+	return isBehind || n.store.contradicts(required)
+}
+
+// checkOwnLog leaves the cluster if the log of this new leader lacks a command that it has applied. A
+// voter that has followed a feed is ahead of its log, and a restored voter may elect it nevertheless.
+func (n *Node) checkOwnLog(applied []entryDigest) error {
+	for _, entry := range applied {
+		if n.port != nil && (entry.Index > n.raft.LastIndex() || n.store.contradicts(entry)) {
+			n.leaveDiverged(entry.Index)
+			return errDiverged
+		}
+	}
+	return nil
 }
 
 // reportPeerAhead tells a voter why this leader sends it nothing.
@@ -69,7 +99,7 @@ func (n *Node) leaveIfAheadOf(voter string) {
 // then waits instead of leaving, because that leader may have been restored to a time with fewer
 // voters, and this node's majority may yet start and outvote it.
 func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress, seen []greeting) bool {
-	if refused := n.view.refusedLeader.Load(); refused != nil && *refused == leader.Voter {
+	if n.history.refuses(leader.Voter) {
 		return true
 	}
 	required := n.requiredHistory()
@@ -80,12 +110,12 @@ func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress, seen []gre
 	switch {
 	case err != nil: // an older or unreachable leader cannot be asked, but another one is asked again
 		canAnswer := slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter == leader.Voter && g.Requires.Index != 0 })
-		return canAnswer || n.view.refusedLeader.Load() != nil
+		return canAnswer || n.history.isRefusing()
 	case missing == 0:
-		n.view.refusedLeader.Store(nil)
+		n.history.settle()
 		return false
 	case n.view.isVoter():
-		n.view.refusedLeader.Store(&leader.Voter)
+		n.history.refuse(leader.Voter)
 		n.log.Error("this node does not follow the leader, and waits for its other voters", "leader", leader.Node, "err", errDiverged, "index", missing)
 	default:
 		n.leaveDiverged(missing)

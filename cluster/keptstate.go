@@ -22,7 +22,7 @@ func keepNewerState(dir string, store *logStore) error {
 	if err != nil {
 		return err
 	}
-	if store.divergedAtStart() {
+	if divergedAtStart(store) {
 		return nil
 	}
 	paths, err := filepath.Glob(filepath.Join(dir, "fsm-*"))
@@ -69,7 +69,7 @@ func trimAndSync(path string, size int64) error {
 // never a voter fetches its state again, unless it has left the cluster with the only copy.
 func (n *Node) keepsState() bool {
 	last, _ := n.store.LastIndex() // fails only after Close
-	return last > 0 || n.diverged.Load() || n.store.has(divergedKey)
+	return last > 0 || n.history.standing() == diverged
 }
 
 // closeState closes the state file, and keeps it if it is ahead of the log.
@@ -80,8 +80,8 @@ func (n *Node) closeState() error {
 	if err := n.machine.current.db.Close(); err != nil {
 		return err
 	}
-	if !n.diverged.Load() && n.store.lastWriteErr() == nil {
-		_ = n.store.setUnchecked(n.lastApplied()) // otherwise the next start compares only the log
+	if n.history.standing() != diverged && n.store.lastWriteErr() == nil {
+		_ = n.history.remember(n.lastApplied()) // otherwise the next start compares only the log
 	}
 	return keepNewerState(n.machine.dir, n.store)
 }

@@ -58,8 +58,8 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 		commitIndex: n.raft.CommitIndex, isFromOldPeer: n.isFromOldPeer, closing: n.ctx.Done(),
 	}
 	follow := &feedClient{
-		log: n.log, view: &n.view, machine: n.machine, discovery: n.discovery,
-		transport: n.client.transport, clusterID: n.store.cluster, refuses: n.refusesLeader,
+		log: n.log, view: &n.view, machine: n.machine, history: &n.history, discovery: n.discovery,
+		transport: n.client.transport, clusterID: n.store.cluster, refuses: n.refusesLeader, required: n.requiredHistory,
 	}
 	n.port.Handle(n.refuseOldPeers(n.handler(rest)))
 	n.raft.RegisterObserver(n.ties.observer())

@@ -84,10 +84,10 @@ type Node struct {
 	feed             *feedServer
 	heartbeatTracker heartbeatTracker
 	ties             tieBreaker
+	unstored         unstoredOwners
 	changing         atomic.Pointer[raft.Server] // the server that the leader is adding or updating; may be nil
-	unchecked        entryDigest                 // see checkHistory
-	wasBehind        atomic.Bool                 // see Outdated
-	diverged         atomic.Bool
+	history          historyState
+	wasBehind        atomic.Bool  // see Outdated
 	pendingJoins     atomic.Int32 // calls of tryJoin
 
 	forgetAfter time.Duration
@@ -150,6 +150,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.history.store = n.store
 	if path := n.store.db.Path(); !boltfile.HasBothMetaPages(path) {
 		n.log.Warn("a meta page of the registry log is unreadable: the last write may be lost", "file", path)
 	}

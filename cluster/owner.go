@@ -57,7 +57,7 @@ func (n *Node) Owned() (list []Owner) {
 	self := n.Self()
 	n.read(func(tx *bbolt.Tx) {
 		for _, o := range all[Owner](tx.Bucket(ownerBucket)) {
-			if o.Node == self.Node && o.Incarnation == self.Incarnation {
+			if _, hasMoved := n.newerOwner(o.Room, o.Epoch); !hasMoved && o.Node == self.Node && o.Incarnation == self.Incarnation {
 				list = append(list, o)
 			}
 		}

@@ -80,6 +80,9 @@ func (n *Node) Owner(room string) (owner Owner, ok bool) {
 			ok = (&txn{tx: tx}).isValidOwner(owner)
 		}
 	})
+	if newer, isNewer := n.newerOwner(room, owner.Epoch); isNewer {
+		return newer, true
+	}
 	return owner, ok
 }
 

@@ -193,6 +193,6 @@ func (s *logStore) restart(first *raft.Log, cluster string) error {
 		}
 		stable := tx.Bucket(stableBucket)
 		return errors.Join(log.Put(indexKey(first.Index), encodeEntry(first)), stable.Put(clusterKey, []byte(cluster)),
-			stable.Delete(uncheckedKey), stable.Delete(divergedKey))
+			resetStanding(stable))
 	})
 }

@@ -40,14 +40,9 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	if !n.view.isLeader() {
 		return 0, errNotLeader
 	}
-	// A leader knows its predecessor's commits only after it has committed an entry of
-	// its own term.
 	term := n.raft.CurrentTerm()
-	if n.barrier.Load() != term {
-		if err := n.await(ctx, func() raft.Future { return n.raft.Barrier(leaderCallTimeout) }); err != nil {
-			return 0, fmt.Errorf("%w: %w", errNotLeader, err)
-		}
-		n.barrier.Store(term)
+	if err := n.beginTerm(ctx, term); err != nil {
+		return 0, err
 	}
 	index := n.raft.CommitIndex()
 	if err := n.await(ctx, n.raft.VerifyLeader); err != nil || n.raft.CurrentTerm() != term {
@@ -57,6 +52,24 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 		return last, ctx.Err()
 	}
 	return n.machine.applied.Load(), ctx.Err() // the entry was compacted into a snapshot of this state
+}
+
+// beginTerm commits an entry of this leader's term, unless it has. Only then does it know its
+// predecessor's commits, and that its log is the cluster's.
+func (n *Node) beginTerm(ctx context.Context, term uint64) error {
+	if n.barrier.Load() == term {
+		return nil
+	}
+	own := []entryDigest{n.history.atStart, n.lastApplied()}
+	err := n.await(ctx, func() raft.Future { return n.raft.Barrier(leaderCallTimeout) })
+	if err == nil {
+		err = n.checkOwnLog(own)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNotLeader, err)
+	}
+	n.barrier.Store(term)
+	return nil
 }
 
 // await calls start and waits for the future or for ctx, because raft does not respond

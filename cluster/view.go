@@ -21,7 +21,6 @@ type clusterView struct {
 	addressBook addressBook
 	suspended   atomic.Bool // another process may hold this node's name or voter ID; see register.go
 
-	refusedLeader atomic.Pointer[string] // a voter ID, until this node has a leader; see Node.refusesLeader
 }
 
 // watchLeader copies raft's leader changes to v.lead until ctx is done.
