@@ -54,6 +54,9 @@ type Session struct {
 
 	connected time.Time // when the DTLS handshake completed
 	restarted time.Time // time of the last ICE restart
+
+	dismissal      Cause       // see Dismiss; "" before it
+	dismissalTimer *time.Timer // may be nil
 }
 
 type state uint8
@@ -292,6 +295,7 @@ func (s *Session) end(c Cause) {
 		s.addConnected(-1)
 	default: // not counted yet
 	}
+	c = s.endDismissal(c)
 	s.state, s.cause = stateEnded, c
 	s.mu.Unlock()
 	// If the session is not in the Table yet, Table.add closes its transport.
@@ -302,6 +306,9 @@ func (s *Session) end(c Cause) {
 // the Table.
 func (s *Session) finish(c Cause) {
 	defer s.t.finished(s)
+	if v := s.viewerTransport(); v != nil && !isPeerGone(c) {
+		v.Revoke()
+	}
 	s.transport.Close()
 	s.callbackMu.Lock()
 	s.callbacksDone = true

@@ -134,7 +134,10 @@ func TestRestartGenerations(t *testing.T) {
 	if _, _, err := r.session.Restart(f); err == nil {
 		t.Error("an ended session was restarted")
 	}
-	silent(last)
+	var code stun.ErrorCodeAttribute
+	if m := r.check(last); code.GetFrom(m) != nil || code.Code != stun.CodeForbidden {
+		t.Errorf("after the end: got %v, want 403", m)
+	}
 }
 
 // When a viewer's address changes, as after NAT rebinding, only an authenticated

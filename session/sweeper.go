@@ -116,6 +116,7 @@ func (t *Table) sweep() {
 		}
 		done = due
 		t.expireEnded(now)
+		t.mux.ExpireRevoked(now)
 		if next := t.nextSweep(started.Add(time.Duration(done) * t.wheel.step)); next.IsZero() {
 			timer.Stop()
 		} else {

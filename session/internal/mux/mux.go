@@ -45,6 +45,7 @@ type Mux struct {
 	Traces     *Traces
 	log        *slog.Logger
 	reading    readPeriod
+	revoked    revocations
 	done       chan struct{} // closed when the read loop has ended
 
 	mu     sync.RWMutex // guards the maps; owners' locks are taken before it, never under it
@@ -189,12 +190,13 @@ func (m *Mux) receiveSTUN(r *Responder, b []byte, from netip.AddrPort) {
 	m.mu.RLock()
 	o := m.ufrags[string(r.Local)]
 	m.mu.RUnlock()
-	if o == nil {
+	switch {
+	case o != nil:
+		o.HandleCheck(r, b, from)
+	case !m.refuseRevoked(r, from):
 		m.Drop(DropUnknownUfrag)
 		m.Traces.Add(r.Remote, time.Now())
-		return
 	}
-	o.HandleCheck(r, b, from)
 }
 
 // divert passes a datagram to the STUN or TURN server on this port. It reports false if

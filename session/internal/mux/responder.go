@@ -80,6 +80,12 @@ func (r *Responder) Verify(g *Generation, from netip.AddrPort) (CheckResult, []b
 	return v, r.finishReply(appendXORMapped(r.startReply(bindingSuccess), from), g.integrity)
 }
 
+// Forbid replaces the response to a request that Verify has accepted with 403. That is no larger than
+// the request, whose USERNAME alone is longer than the error.
+func (r *Responder) Forbid(g *Generation) []byte {
+	return r.finishReply(appendError(r.startReply(bindingError), 403, "Forbidden"), g.integrity)
+}
+
 // authentic verifies MESSAGE-INTEGRITY. The HMAC is computed as if the message ended
 // with that attribute (RFC 8489 section 14.5), so the length field is changed
 // temporarily.

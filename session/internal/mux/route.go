@@ -54,6 +54,7 @@ type Route struct {
 	firstCheck          atomic.Int64
 	lastReceived        atomic.Int64
 	lastSent            atomic.Int64
+	ignoresChecks       atomic.Bool
 	SuppressCloseNotify bool       // set it before the first Add
 	mu                  sync.Mutex // guards the fields below; taken before Mux.mu
 	generations         []*Generation
@@ -117,6 +118,9 @@ func (r *Route) Close() {
 	r.mux.NotifyEnded(addrs)
 }
 
+// IgnoreChecks leaves all further checks without a response. Media is still received.
+func (r *Route) IgnoreChecks() { r.ignoresChecks.Store(true) }
+
 // FirstCheck returns when a check was first answered with success, or the zero time.
 func (r *Route) FirstCheck() time.Time { return unixTime(r.firstCheck.Load()) }
 
@@ -140,6 +144,9 @@ func unixTime(nanoseconds int64) time.Time {
 // 8489 section 6.3.1) or a wrong FINGERPRINT. The sender's address is bound when
 // pion/ice responds; see Mux.writePublishers.
 func (r *Route) HandleCheck(res *Responder, b []byte, from netip.AddrPort) {
+	if r.ignoresChecks.Load() {
+		return
+	}
 	m := r.mux
 	r.observer.CheckReceived()
 	r.mu.Lock()

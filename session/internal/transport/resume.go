@@ -251,7 +251,7 @@ func (v *Viewer) decryptAlert(record []byte) bool {
 }
 
 // sendCloseNotify resumes the dropped connection to send close_notify, unless the
-// viewer has closed it.
+// viewer has closed it. A dismissed viewer first gets a fatal alert.
 func (v *Viewer) sendCloseNotify() {
 	// Take the slot before resumeMu, as processAlert does. Otherwise this could hold
 	// resumeMu while alerts that need it hold every slot.
@@ -260,15 +260,18 @@ func (v *Viewer) sendCloseNotify() {
 	v.resumeMu.Lock()
 	defer v.resumeMu.Unlock()
 	v.mu.Lock()
-	silent := v.peerClosed || v.state == nil
+	silent, dismissed, pair := v.peerClosed || v.state == nil, v.dismissed, v.pair
 	v.mu.Unlock()
 	if silent {
 		return
 	}
-	conn, _, err := v.resume()
+	conn, p, err := v.resume()
 	if err != nil {
 		v.group.log.Warn("cannot resume DTLS", "session", v.peer.SessionID, "err", err)
 		return
+	}
+	if dismissed {
+		sendFatalAlert(conn, p, pair)
 	}
 	_ = conn.Close() // sends close_notify, best effort
 }

@@ -70,6 +70,7 @@ type Viewer struct {
 	repeats       int         // retransmissions of flight
 	state         *dtls.State // set when the connection is dropped
 	peerClosed    bool        // the viewer sent close_notify
+	dismissed     bool        // see Dismiss
 	loss          lossMonitor // used only by Refine
 	packets       uint64      // media packets sent as of the last Sweep
 	lastSent      int64       // time of the last send that Sweep knows of, in Unix nanoseconds
@@ -112,6 +113,11 @@ func (v *Viewer) HandleCheck(r *mux.Responder, _ []byte, from netip.AddrPort) {
 	v.group.mux.Counters.Checks[result].Add(1)
 	switch result {
 	case mux.CheckAccepted, mux.CheckNominated:
+		if v.refusesCheck(from) {
+			reply = r.Forbid(g)
+			defer v.session.End(CauseConsentLost) // after the response, which may need a path that ends with the session
+			break
+		}
 		v.diag.CheckAccepted(result == mux.CheckNominated)
 		v.accept(g, from, r.Destination, result == mux.CheckNominated)
 	case mux.CheckIntegrity:

@@ -1,0 +1,58 @@
+package transport
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/pion/dtls/v3"
+
+	"github.com/sluicemedia/sluice/session/internal/mux"
+)
+
+// Dismiss makes the viewer's end visible to a player that ignores close_notify. The next check on the
+// selected pair gets 403 and ends the session with CauseConsentLost, and Close sends a fatal alert.
+// Dismiss reports false if the viewer is not connected, so that there is no check to wait for.
+func (v *Viewer) Dismiss() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.dismissed = true
+	return v.phase == phaseDropping || v.phase == phaseDropped
+}
+
+// refusesCheck reports whether an authentic check ends a dismissed viewer. One on another pair
+// does not, because the player would keep using the selected one.
+func (v *Viewer) refusesCheck(from netip.AddrPort) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.dismissed && from == v.pair
+}
+
+// Revoke makes the checks that arrive after Close get 403. Call it before Close.
+func (v *Viewer) Revoke() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.firstCheck.Load() != 0 {
+		v.group.mux.Revoke(v.current)
+	}
+}
+
+// sendFatalAlert makes a resumed connection send a fatal alert. Pion has no method for that, but
+// responds with one to application data that is not encrypted.
+func sendFatalAlert(conn *dtls.Conn, p *mux.Pipe, from netip.AddrPort) {
+	p.Push([]byte{recordData, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0}, from)
+	_ = conn.SetReadDeadline(time.Now().Add(resumeTimeout)) // never fails
+	_, _ = conn.Read(make([]byte, 1))                       // returns an error once the alert is sent
+}
+
+// Dismiss stops answering the checks of a publisher that gets no close_notify, and keeps receiving its
+// media. It then gives up after its own timeout. Dismiss reports false, and does nothing, for
+// other publishers and for one that is not connected.
+func (p *Publisher) Dismiss() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.up || !p.route.SuppressCloseNotify {
+		return false
+	}
+	p.route.IgnoreChecks()
+	return true
+}
