@@ -2536,6 +2536,12 @@ paths:
     head: { tags: [operation], summary: Same as GET, security: [], responses: *text }
     options: *options
   /readyz:
+    parameters:
+      - name: quorum
+        in: query
+        allowEmptyValue: true
+        description: If present, the check also fails while the node is cut off from the majority of the cluster.
+        schema: { type: string }
     get: { tags: [operation], summary: Check that the node accepts new sessions, security: [], responses: *text }
     head: { tags: [operation], summary: Same as GET, security: [], responses: *text }
     options: *options
@@ -3489,7 +3495,7 @@ components:
           type: [string, "null"]
           description: Why the session ended, or its current problem; null if healthy. `/problems/{cause}` explains each cause.
           enum: [
-            offer-unanswered, no-ice, address-private, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
+            offer-unanswered, no-ice, address-private, address-family, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
             fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-audio, no-keyframe, b-frames, hidden-frames, profile-differs,
             audio-codec, video-codec, stream-malformed, not-live, codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
             closed-by-peer, deleted, replaced, publication-busy, room-ended, kicked, token-expired, token-revoked, too-many-streams, overloaded, drained, superseded, node-lost, internal,

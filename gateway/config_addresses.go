@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,13 +30,16 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,252}[A-Za-z0-9
 func (c *Config) checkAddresses() error {
 	var errs []error
 	bindAddr := c.mediaBindAddr()
-	for _, text := range c.Advertise {
+	for _, entry := range c.Advertise {
+		text, _, isPortValid := splitAdvertised(entry)
 		a, err := netip.ParseAddr(text)
 		node, isNode := strings.CutPrefix(text, kubernetesPrefix)
 		switch {
+		case !isPortValid:
+			errs = append(errs, fmt.Errorf("advertise: the port in %q is not a number from 1 to 65535", entry))
 		case isNode && hostName.MatchString(node):
 		case err != nil && (!hostName.MatchString(text) || !strings.ContainsFunc(text, isLetter)):
-			errs = append(errs, fmt.Errorf("advertise: %q is neither an IP address nor a host name; the port is that of --media", text))
+			errs = append(errs, fmt.Errorf("advertise: %q is neither an IP address nor a host name, with an optional port", entry))
 		case err != nil: // a host name
 		case isUnreachable(a):
 			errs = append(errs, fmt.Errorf("advertise: %s cannot be reached by clients", a))
@@ -49,6 +53,30 @@ func (c *Config) checkAddresses() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// splitAdvertised returns the host and the port of an entry of --advertise. The port is 0 if it has none.
+func splitAdvertised(entry string) (host string, port uint16, isPortValid bool) {
+	rest, isNode := strings.CutPrefix(entry, kubernetesPrefix)
+	host, portText, err := net.SplitHostPort(rest)
+	if err != nil || strings.Contains(portText, "/") { // it has no port, or is a URL
+		return entry, 0, true
+	}
+	if isNode {
+		host = kubernetesPrefix + host
+	}
+	number, err := strconv.ParseUint(portText, 10, 16)
+	return host, uint16(number), err == nil && number != 0
+}
+
+// addrsOf returns the distinct addresses of candidates.
+func addrsOf(candidates []netip.AddrPort) (addrs []netip.Addr) {
+	for _, c := range candidates {
+		if !slices.Contains(addrs, c.Addr()) {
+			addrs = append(addrs, c.Addr())
+		}
+	}
+	return addrs
 }
 
 func isLetter(r rune) bool { return r|0x20 >= 'a' && r|0x20 <= 'z' }
@@ -73,18 +101,22 @@ func (c *Config) mediaBindAddr() netip.Addr {
 
 // advertisedAddrs returns the media addresses to advertise to clients: the resolved
 // entries of --advertise or, if media is a wildcard, the addresses of the selected
-// interfaces. A nil result means that media itself is advertised.
-func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip.Addr, error) {
+// interfaces. A nil result means that media itself is advertised, and port 0 the media port.
+func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) (all []netip.AddrPort, err error) {
 	if len(c.Advertise) == 0 {
 		if !media.IsUnspecified() {
 			return nil, nil
 		}
-		return c.interfaceAddrs()
+		addrs, err := c.interfaceAddrs()
+		for _, a := range addrs {
+			all = append(all, netip.AddrPortFrom(a, 0))
+		}
+		return all, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	var all []netip.Addr
-	for _, text := range c.Advertise {
+	for _, entry := range c.Advertise {
+		text, port, _ := splitAdvertised(entry) // Check has validated it
 		found, err := resolveAdvertised(ctx, text, media)
 		if err != nil {
 			return nil, fmt.Errorf("advertise: %w", err)
@@ -94,9 +126,8 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip
 			return nil, fmt.Errorf("advertise: %s has no address that clients can reach", text)
 		}
 		for _, a := range found {
-			a = a.Unmap()
-			if !slices.Contains(all, a) {
-				all = append(all, a)
+			if candidate := netip.AddrPortFrom(a.Unmap(), port); !slices.Contains(all, candidate) {
+				all = append(all, candidate)
 			}
 		}
 	}

@@ -44,7 +44,8 @@ func TestAdvertisedAddrs(t *testing.T) {
 		media netip.Addr
 		want  []string
 	}{
-		{"addresses", Config{Advertise: []string{"192.0.2.1", "2001:db8::1", "::ffff:192.0.2.1"}}, wildcard, []string{"192.0.2.1", "2001:db8::1"}},
+		{"addresses", Config{Advertise: []string{"192.0.2.1", "2001:db8::1", "::ffff:192.0.2.1"}}, wildcard, []string{"192.0.2.1:0", "[2001:db8::1]:0"}},
+		{"ports", Config{Advertise: []string{"192.0.2.1:2002", "[2001:db8::1]:2002", "192.0.2.1"}}, wildcard, []string{"192.0.2.1:2002", "[2001:db8::1]:2002", "192.0.2.1:0"}},
 		{"specific media address", Config{}, loopback, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -63,7 +64,7 @@ func TestAdvertisedAddrs(t *testing.T) {
 	}
 	named := Config{Advertise: []string{"localhost"}}
 	got, err := named.advertisedAddrs(t.Context(), wildcard)
-	if err != nil || len(got) == 0 || !got[0].IsLoopback() {
+	if err != nil || len(got) == 0 || !got[0].Addr().IsLoopback() {
 		t.Errorf("localhost: got %v, %v", got, err)
 	}
 	// The empty label fails the lookup without a DNS query.
@@ -92,7 +93,7 @@ func TestAdvertisedAddrsFromInterfaces(t *testing.T) {
 		exclusions = append(exclusions, "!"+i.Name)
 	}
 	excluded := Config{Interfaces: exclusions}
-	if addrs, err := excluded.advertisedAddrs(t.Context(), netip.IPv4Unspecified()); err != nil || len(addrs) == 0 || !addrs[0].IsLoopback() {
+	if addrs, err := excluded.advertisedAddrs(t.Context(), netip.IPv4Unspecified()); err != nil || len(addrs) == 0 || !addrs[0].Addr().IsLoopback() {
 		t.Errorf("with all interfaces excluded: got %v, %v, want loopback", addrs, err)
 	}
 }

@@ -67,7 +67,9 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		if !ip.IsValid() {
 			ip = netip.IPv6Unspecified()
 		}
-		n.Addresses, err = c.advertisedAddrs(ctx, ip.Unmap())
+		var candidates []netip.AddrPort
+		candidates, err = c.advertisedAddrs(ctx, ip.Unmap())
+		n.Addresses = addrsOf(candidates)
 		if err != nil {
 			n.Refused = append(n.Refused, err)
 		} else if len(n.Addresses) == 0 {

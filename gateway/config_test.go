@@ -50,7 +50,12 @@ func TestCheck(t *testing.T) {
 		{"certificate alone", func(c *gateway.Config) { c.TLSCert = "x" }, "tls-cert, tls-key: "},
 		{"key alone", func(c *gateway.Config) { c.TLSKey = "x" }, "tls-cert, tls-key: "},
 		{"wildcard advertised", func(c *gateway.Config) { c.Advertise = []string{"0.0.0.0"} }, "advertise: 0.0.0.0 cannot be reached"},
-		{"with a port", func(c *gateway.Config) { c.Advertise = []string{"192.0.2.1:8189"} }, "the port is that of --media"},
+		{"with a port", func(c *gateway.Config) {
+			c.Advertise = []string{"192.0.2.1:8189", "[::1]:2", "kubernetes:a:3"}
+			c.Media = "[::]:8189"
+		}, ""},
+		{"with port 0", func(c *gateway.Config) { c.Advertise = []string{"192.0.2.1:0"} }, "is not a number from 1 to 65535"},
+		{"a URL to advertise", func(c *gateway.Config) { c.Advertise = []string{"https://example.org"} }, "neither an IP address nor a host name"},
 		{"no address", func(c *gateway.Config) { c.Advertise = []string{"192.0.2.256"} }, "neither an IP address nor a host name"},
 		{"a name and an address", func(c *gateway.Config) { c.Advertise = []string{"media.example.org", "192.0.2.1"} }, ""},
 		{"the other family", func(c *gateway.Config) { c.Advertise = []string{"2001:db8::1"} }, "2001:db8::1 is unreachable, because media listens only on 127.0.0.1"},

@@ -97,11 +97,11 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.url = cfg.baseURL(g.http.Addr(), advertised, g.secrets.cert.Load(), g.log)
+	g.url = cfg.baseURL(g.http.Addr(), addrsOf(advertised), g.secrets.cert.Load(), g.log)
 	g.collector = g.newCollector()
 	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, BaseURL: g.url, Sink: g.onLogEvent, Log: g.log, Memory: g.memory})
 	g.media, err = listener.ListenMedia(g.http.Ports, session.Config{
-		Node: g.node.ID, URL: g.url, Media: addr, Advertise: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
+		Node: g.node.ID, URL: g.url, Media: addr, Candidates: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
 		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast, Env: cfg.Env,
 		NoRedundancy: cfg.Redundancy == "off",
 	}, g.log)

@@ -11,6 +11,7 @@ const (
 	CauseUnanswered     Cause = "offer-unanswered"    // the gateway's offer was not answered in time
 	CauseNoICE          Cause = "no-ice"              // no connectivity check arrived
 	CausePrivateAddress Cause = "address-private"     // no check arrived, and the answer has only private addresses
+	CauseAddressFamily  Cause = "address-family"      // no candidate has the IP version of the client
 	CauseICERefused     Cause = "ice-refused"         // checks arrived, but none with the session's credentials
 	CauseRelayRefused   Cause = "relay-refused"       // no check arrived, and the TURN server refused an allocation
 	CauseOneWay         Cause = "udp-one-way"         // checks arrived, but the responses do not seem to reach the peer
@@ -83,9 +84,10 @@ func (a *Advice) NextStep(r Role) string {
 
 // Texts that several entries of advice share.
 const (
-	openUDP        = "Check that every firewall on the path allows UDP to the media port, and that --advertise names an address that the client can reach."
+	openUDP        = "Check that every firewall on the path allows UDP to the media port, and that --advertise names an address that the client can reach, with its port if a router or container changes that."
 	openOutbound   = "Allow outgoing UDP from the media port to any address in the firewall of the node and its host. If the node has several addresses, set the right one in --media."
 	publicAddress  = "Start the node with --advertise set to its public address, and forward the media port to it."
+	bothFamilies   = "Add an address of the client's IP version to --advertise, and let the node listen on both with --media [::]:8189."
 	renewRelay     = "The TURN credentials have probably expired, or too many relays are open. Connect again to get new credentials. Credentials copied into a configuration expire too."
 	allowDTLS      = "Look for a firewall that passes small packets but drops DTLS or packets above 1200 bytes, or try another network."
 	keepSDP        = "Make sure that nothing modifies the SDP in transit. If nothing does, the connection to the gateway may be intercepted."
@@ -106,6 +108,10 @@ var advice = []Advice{
 	{
 		CausePrivateAddress, "The node offers a private address to a client on the internet.",
 		publicAddress, publicAddress, false,
+	},
+	{
+		CauseAddressFamily, "The client uses IPv4 or IPv6, and the node offers only addresses of the other version.",
+		bothFamilies, bothFamilies, false,
 	},
 	{
 		CauseICERefused, "Connectivity checks arrive, but not with this session's password.",

@@ -22,6 +22,7 @@ type Session struct {
 	labels       Labels
 	since        time.Time
 	from         netip.Addr // source of the POST; zero if unknown
+	near         netip.Addr // see PublisherSetup.Near
 	// Set by setRemoteDescription, which a proposal calls only once it is answered.
 	restartReply negotiate.RestartTemplate
 	patches      *patchHandler
@@ -191,7 +192,7 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 		}
 		return nil, "", err
 	}
-	reply = s.restartReply.Marshal(negotiate.AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.candidates, TCP: s.t.cfg.TCP})
+	reply = s.restartReply.Marshal(negotiate.AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.candidates, Near: s.near, TCP: s.t.cfg.TCP})
 	etag = newETag()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -58,6 +58,13 @@ type AnswerConfig struct {
 	Prefer []webrtc.RTPCodecCapability // codecs being published, listed first in the answer
 }
 
+func (c AnswerConfig) internal() negotiate.AnswerConfig {
+	return negotiate.AnswerConfig{
+		SessionID: c.SessionID, UFrag: c.UFrag, Pwd: c.Pwd, Fingerprint: c.Fingerprint, Candidates: c.Candidates, TCP: c.TCP,
+		CNAME: c.CNAME, Prefer: c.Prefer,
+	}
+}
+
 // ViewerSection is one accepted m-section of a viewer's answer.
 type ViewerSection struct {
 	Kind, MID     string
@@ -127,7 +134,7 @@ func (o *Offer) WithoutSimulcast() *Offer { return exportOffer(o.internal().With
 // sections. The result active reports whether the gateway is the DTLS client. Errors are
 // *OfferError.
 func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSection, active bool, err error) {
-	answer, accepted, active, err := o.internal().AnswerViewer(negotiate.AnswerConfig(c))
+	answer, accepted, active, err := o.internal().AnswerViewer(c.internal())
 	return answer, convertSlice(accepted, exportViewerSection), active, exportError(err)
 }
 
@@ -145,7 +152,7 @@ func (o *Offer) PlanIngest() (*IngestPlan, error) {
 // publisher. The candidates come from c, as do the credentials and fingerprint if pion's
 // answer has none.
 func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) {
-	answer, err := o.internal().FinishIngest(pionAnswer, negotiate.AnswerConfig(c))
+	answer, err := o.internal().FinishIngest(pionAnswer, c.internal())
 	return answer, exportError(err)
 }
 

@@ -67,8 +67,8 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	wildcard, err := precondition(r.Header.Values("If-Match"), s.ETag())
-	if errors.Is(err, ErrPreconditionRequired) && p.allowsMissingIfMatch(body, s.remoteCredentials()) {
-		err = nil
+	if errors.Is(err, ErrPreconditionRequired) && p.lenient {
+		err = checkWithoutIfMatch(body, s.remoteCredentials())
 	}
 	if err != nil {
 		return err
@@ -98,15 +98,15 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 	return writeICE(w, http.StatusOK, typeFragment, reply)
 }
 
-// allowsMissingIfMatch reports whether a PATCH without If-Match is accepted. In lenient
-// mode it is if the fragment has the current credentials, which identify the ICE
-// session and rule out a restart.
-func (p *patchHandler) allowsMissingIfMatch(body []byte, current negotiate.Credentials) bool {
-	if !p.lenient {
-		return false
-	}
+// checkWithoutIfMatch accepts a PATCH without If-Match if its fragment has the current credentials, which
+// identify the ICE session and rule out a restart. It reports a malformed fragment as such, because
+// some clients carry on after 400, but not after 428.
+func checkWithoutIfMatch(body []byte, current negotiate.Credentials) error {
 	f, err := ParseFragment(body)
-	return err == nil && f.credentials() == current
+	if err == nil && f.credentials() != current {
+		return ErrPreconditionRequired
+	}
+	return err
 }
 
 // classify reports whether a fragment is an ICE restart rather than a trickle. The

@@ -79,6 +79,12 @@ func TestLenientPatch(t *testing.T) {
 				want = nil
 			}
 			resp, err := r.patch(tc.match, tc.body)
+			if _, isMalformed := errors.AsType[*session.OfferError](err); lenient && name == "garbage" {
+				if !isMalformed {
+					t.Errorf("lenient, garbage: got %v, want an *OfferError", err)
+				}
+				continue
+			}
 			if !errors.Is(err, want) {
 				t.Errorf("lenient %t, %s: got %v, want %v", lenient, name, err, want)
 			}

@@ -37,8 +37,8 @@ type proposal struct {
 // may run before ProposeViewer returns.
 func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
-	s.from, s.diagnose = setup.Remote, setup.Diagnose
-	d, text, err := negotiate.NewProposal(t.viewerGroup.NewAnswerConfig(setup.Prefer))
+	s.from, s.near, s.diagnose = setup.Remote, setup.Near, setup.Diagnose
+	d, text, err := negotiate.NewProposal(t.viewerGroup.NewAnswerConfig(s.peer(), setup.Prefer))
 	if err != nil {
 		return nil, exportError(err)
 	}

@@ -41,12 +41,14 @@ type Config struct {
 	URL       string         // public base URL for Location headers, without a trailing slash
 	Media     netip.AddrPort // UDP listen address; port 0 picks a free port
 	Advertise []netip.Addr   // addresses for candidates; if empty, the listen address or those of the interfaces
+	// Candidates, if not empty, replaces Advertise by addresses with ports. Port 0 stands for the media port.
+	Candidates []netip.AddrPort
 	// TCP adds ICE-TCP candidates. The caller must listen on the TCP port with the
 	// number of the media port and pass its connections to ServeTCP.
 	TCP       bool
 	Simulcast bool // accept simulcast; if false, publishers send one video stream
 	// LenientPatch accepts a PATCH without If-Match as a trickle if it has the current
-	// ICE credentials.
+	// ICE credentials, and refuses a malformed one with an *OfferError.
 	LenientPatch bool
 	// NoRedundancy keeps FlexFEC out of answers, and gives viewers no redundancy for their loss.
 	NoRedundancy bool
@@ -65,6 +67,13 @@ type Config struct {
 	Env *env.Env
 }
 
+func (c *Config) advertised() []netip.AddrPort {
+	if len(c.Candidates) > 0 {
+		return c.Candidates
+	}
+	return convertSlice(c.Advertise, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
+}
+
 // PublisherSetup holds the parameters and callbacks of a publisher's session. The
 // callbacks are called one at a time and never after Closed has returned. They must not
 // block.
@@ -78,6 +87,9 @@ type PublisherSetup struct {
 	// Diagnose, if not nil, returns the problem with the media of a connected session,
 	// or "" if there is none. It may run concurrently with the other callbacks.
 	Diagnose func(now time.Time) Cause
+	// Near is the address that the client asked for, or else its own; zero if unknown. The
+	// answer's first candidate is the one that is most likely to be reachable from there.
+	Near netip.Addr
 }
 
 // ViewerSetup holds the parameters and callbacks of a viewer's session. The rules of
@@ -90,6 +102,7 @@ type ViewerSetup struct {
 	Connected func(v *egress.Viewer, sections []ViewerSection)
 	Closed    func(Cause)
 	Diagnose  func(now time.Time) Cause // see PublisherSetup.Diagnose
+	Near      netip.Addr                // see PublisherSetup.Near
 }
 
 // Info is a snapshot of a session.

@@ -97,7 +97,7 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 		causes:          map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 	}
 	t.admission.init()
-	t.candidates, err = mux.Candidates(m.Addr(), cfg.Advertise)
+	t.candidates, err = mux.Candidates(m.Addr(), cfg.advertised())
 	if err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
@@ -139,7 +139,7 @@ func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) 
 	s := t.newSession(setup.ID, RolePublisher, setup.Labels, setup.Closed)
 	data := t.acceptData(s, offer, setup.Remote)
 	s.setRemoteDescription(offer)
-	s.from, s.diagnose = setup.Remote, setup.Diagnose
+	s.from, s.near, s.diagnose = setup.Remote, setup.Near, setup.Diagnose
 	tr, answer, err := t.publisherGroup.Open(offer, transport.PublisherParams{
 		Session: transportOwner{s}, Peer: s.peer(), Connected: setup.Connected, Data: data,
 		Track: func(track *transport.IncomingTrack) { setup.Track((*IncomingTrack)(track)) },
@@ -157,11 +157,11 @@ func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
 	data := t.acceptData(s, offer, setup.Remote)
 	s.setRemoteDescription(offer)
-	s.from, s.diagnose = setup.Remote, setup.Diagnose
+	s.from, s.near, s.diagnose = setup.Remote, setup.Near, setup.Diagnose
 	if !t.cfg.NoRedundancy {
 		offer.AcceptFEC()
 	}
-	config := t.viewerGroup.NewAnswerConfig(setup.Prefer)
+	config := t.viewerGroup.NewAnswerConfig(s.peer(), setup.Prefer)
 	answer, sections, active, err := offer.AnswerViewer(config)
 	if err != nil {
 		return nil, exportError(err)

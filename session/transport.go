@@ -31,7 +31,9 @@ func (o transportOwner) Notify(f func()) bool     { return o.s.notify(f) }
 func (o transportOwner) Connected(profile string) { o.s.markLive(profile) }
 func (o transportOwner) End(c transport.Cause)    { o.s.end(Cause(c)) }
 
-func (s *Session) peer() transport.Peer { return transport.Peer{SessionID: s.publicID, Addr: s.from} }
+func (s *Session) peer() transport.Peer {
+	return transport.Peer{SessionID: s.publicID, Addr: s.from, Near: s.near}
+}
 
 // openViewer creates the transport of a viewer whose SDP negotiation is complete. The caller
 // has passed remote to s.setRemoteDescription.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
 	"github.com/sluicemedia/sluice/sfu"
@@ -61,6 +62,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 		ID:     e.Sessions.NewID(),
 		Labels: labels,
 		Remote: session.RemoteAddr(r),
+		Near:   reach.Of(r).Near,
 	}
 	read := session.ReadOffer
 	if e.ServerOffer {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
 	"github.com/sluicemedia/sluice/sfu"
@@ -45,6 +46,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 		ID:     e.Sessions.NewID(),
 		Labels: labels,
 		Remote: session.RemoteAddr(r),
+		Near:   reach.Of(r).Near,
 	}, r.UserAgent())
 	if err != nil {
 		return err

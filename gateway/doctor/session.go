@@ -194,6 +194,10 @@ func (v *remoteCheck) evaluateLocation(at, from *url.URL, remedy string) Result 
 	if a, err := netip.ParseAddr(at.Hostname()); err == nil && !isPublic(a) && !v.isLocal() && hostOf(from.String()) != at.Hostname() {
 		return fault(remedy, "session URLs begin with %s://%s, which clients cannot reach", at.Scheme, at.Host)
 	}
+	if at.Scheme == from.Scheme && at.Hostname() == from.Hostname() {
+		return warning(remedy+", with the port that a router or container publishes",
+			"session URLs begin with %s://%s, but the service is at %s: clients may be unable to end their sessions", at.Scheme, at.Host, from.Host)
+	}
 	return pass("session URLs are at %s://%s", at.Scheme, at.Host)
 }
 
@@ -297,13 +301,23 @@ func (v *remoteCheck) evaluateCandidates(p *probe) Result {
 		return fault("set --media to an address that other machines can reach, such as 0.0.0.0:8189", "clients are told to send media to %s, which is their own loopback address", joinAddrs(list))
 	case anyPublic(v.addresses) && !anyPublic(list):
 		return fault(remedy, "the service is at %s, but clients are told to send media to %s, which only its own network can reach", joinAddrs(v.addresses), joinAddrs(list))
+	case !v.isLocal() && len(v.addresses) > 0 && !sharesFamily(v.addresses, list):
+		return warning("add an address of the service's IP version to --advertise, and listen on both with --media [::]:8189",
+			"the service is at %s, but media goes only to %s: clients without that IP version cannot connect", joinAddrs(v.addresses), joinAddrs(list))
 	case anyPublic(v.addresses) && !isPublic(list[0]):
-		return warning(remedy+", and to no other", "the first candidate is %s, which only the server's own network can reach: ffmpeg tries no other", list[0])
+		return warning("list any proxy in --trusted-proxies, so that the node sees where clients are, or put the public address first in --advertise", "the first candidate is %s, which only the server's own network can reach: ffmpeg tries no other", list[0])
 	case allLoopback(list):
 		return pass("media goes to %s. "+firefoxHint, joinAddrs(list), slices.Concat(p.udp, p.tcp)[0].Port())
 	default:
 		return pass("media goes to %s", joinAddrs(list))
 	}
+}
+
+// sharesFamily reports whether two lists have addresses of the same IP version.
+func sharesFamily(a, b []netip.Addr) bool {
+	return slices.ContainsFunc(a, func(x netip.Addr) bool {
+		return slices.ContainsFunc(b, func(y netip.Addr) bool { return x.Unmap().Is4() == y.Unmap().Is4() })
+	})
 }
 
 func allLoopback(list []netip.Addr) bool {
@@ -345,14 +359,18 @@ func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message)
 				results[j].Verdict = Warning
 			}
 		}
+		if i > 0 {
+			results[0] = warning(fmt.Sprintf("give encoders on this network a URL with the address %s, or put it first in --advertise", p.udp[i].Addr()),
+				"the first candidate does not respond, although %s does: ffmpeg tries no other", p.udp[i]).withTarget(p.udp[0].String())
+		}
 		return results, p.udp[i]
 	}
 	return results, netip.AddrPort{}
 }
 
 func openUDPRemedy(port uint16) string {
-	return fmt.Sprintf("open UDP port %d on the server (ufw allow %d/udp) and in the provider's firewall; a container must publish it: docker run -p %d:%d/udp",
-		port, port, port, port)
+	return fmt.Sprintf("open UDP port %d on the server (ufw allow %d/udp) and in the provider's firewall; a container must publish it: docker run -p %d:%d/udp. "+
+		"If it is published under another number, add that to the address: --advertise HOST:PORT", port, port, port, port)
 }
 
 func (v *remoteCheck) tryTCP(ctx context.Context, p *probe, check *stun.Message) []Result {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -61,7 +62,7 @@ func (s *Server) requireTrusted(r *Request, policy OriginPolicy) error {
 	if origin := r.Header.Get("Origin"); origin != "" && !isTrustedOrigin(r.Request, origin, trusted.URLs) {
 		return problem.New("origin-refused")
 	}
-	if !fromBrowser(r.Request) || isForwarded(r.Request) || trusted.isOwnHost(hostOf("//"+r.Host)) {
+	if !fromBrowser(r.Request) || reach.IsForwarded(r.Request) || trusted.isOwnHost(hostOf("//"+r.Host)) {
 		return nil
 	}
 	return problem.Newf("origin-refused", "The Host of this request is not a configured name of the node. Name it in --url or --cors-origins, or configure authentication.")
@@ -117,9 +118,4 @@ func fromBrowser(r *http.Request) bool {
 	agent := r.UserAgent()
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" ||
 		strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell")
-}
-
-func isForwarded(r *http.Request) bool {
-	return slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"},
-		func(name string) bool { return r.Header.Get(name) != "" })
 }

@@ -36,8 +36,8 @@ func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprout
 	}
 	raw, release := s.cfg.InFlight.Hold(w, raw, params.ByName("room"))
 	defer release()
-	r := &Request{Request: raw, Params: params, Credentials: s.credentials(raw)}
-	out := &statusWriter{ResponseWriter: w, budget: s.cfg.InFlight, request: raw}
+	r := &Request{Request: raw, Params: params, Credentials: s.credentials(raw), urls: &s.cfg.URLs}
+	out := &statusWriter{ResponseWriter: w, budget: s.cfg.InFlight, request: raw, served: r, route: route}
 
 	err := inflight.Err(raw.Context())
 	if err == nil {
@@ -251,12 +251,14 @@ func (s *Server) roomMayBeSecret(r *Request, res result) bool {
 	return refused || token == "" && s.cfg.Access.Enabled() || s.cfg.Access.IsSecret(r.Context(), room, token)
 }
 
-// statusWriter records the status of a response, and charges its body to the request.
+// statusWriter records the status of a response, adapts its URLs, and charges its body to the request.
 type statusWriter struct {
 	http.ResponseWriter
 	status  int // 0 until the response has begun
 	budget  *inflight.Budget
 	request *http.Request
+	served  *Request
+	route   *Route
 }
 
 // ChargeBody supports httpx.ChargeBody.
@@ -265,6 +267,7 @@ func (w *statusWriter) ChargeBody(size int) error { return w.budget.ChargeBody(w
 func (w *statusWriter) WriteHeader(status int) {
 	if w.status == 0 && status >= http.StatusOK {
 		w.status = status
+		w.served.rebaseHeaders(w.Header(), w.route)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
+	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -81,6 +82,7 @@ type Request struct {
 	Stale        error
 	triedCatchUp bool
 
+	urls     *URLs // nil outside a Server
 	body     []byte
 	buffered bool // body holds the request body
 }
@@ -90,6 +92,9 @@ func (r *Request) Param(name string) string { return r.Params.ByName(name) }
 
 // Room returns the path's parameter "room".
 func (r *Request) Room() string { return r.Param("room") }
+
+// isProxied reports whether another node has passed on the request, and will pass on the response.
+func (r *Request) isProxied() bool { return link.From(r.Request) != "" }
 
 // Subnet returns the client's address as rate limits count it.
 func (r *Request) Subnet() netip.Addr { return ratelimit.Subnet(httpx.RemoteAddr(r.Request)) }

@@ -30,6 +30,7 @@ type Config struct {
 
 	Access  *access.Authority
 	Origins Origins
+	URLs    URLs
 	Aliases []string // AliasMediaMTX and AliasBroadcastBox
 
 	AllowQueryToken bool // accept ?token= on WHIP, WHEP and HLS URLs

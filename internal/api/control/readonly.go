@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -38,16 +39,16 @@ func (c roomReadOnly) hasReadOnly() bool {
 
 // checkNew refuses read-only fields that a new room would not have. A copy
 // of another room may keep them, unless it claims a password that it lacks.
-func (h *Rooms) checkNew(name string, c roomRequest) error {
+func (h *Rooms) checkNew(r *api.Request, name string, c roomRequest) error {
 	if c.Created.Set {
 		c.roomReadOnly = roomReadOnly{Protected: c.Protected}
 	}
-	return c.checkReadOnly(h.view(cluster.Room{Name: name}, sfu.RoomInfo{}), h.BaseURL)
+	return c.checkReadOnly(h.view(cluster.Room{Name: name}, sfu.RoomInfo{}, h.urls(r, name)), r.Rebase(h.BaseURL))
 }
 
 // reconcile refuses changed read-only fields. If the body has any, it also
 // drops unchanged values that the room may only inherit, so that they are not stored.
-func (h *Rooms) reconcile(name string, c *roomRequest) error {
+func (h *Rooms) reconcile(r *api.Request, name string, c *roomRequest) error {
 	if !c.hasReadOnly() {
 		return nil
 	}
@@ -56,12 +57,12 @@ func (h *Rooms) reconcile(name string, c *roomRequest) error {
 		return err
 	}
 	info, _ := h.SFU.Info(name) // a room that is not on this node is idle here
-	current := h.view(settings, info)
+	current := h.view(settings, info, h.urls(r, name))
 	c.Public.Set = differs(c.Public, current.Public)
 	c.MemberProof.Set = differs(c.MemberProof, current.MemberProof)
 	c.Program.Set = c.Program.Set && (current.Program == nil || c.Program.Value != *current.Program)
 	c.Guests.Set = c.Guests.Set && !slices.EqualFunc(c.Guests.Value, current.Guests, func(a string, b auth.Grant) bool { return a == string(b) })
-	return c.checkReadOnly(current, h.BaseURL)
+	return c.checkReadOnly(current, r.Rebase(h.BaseURL))
 }
 
 // checkReadOnly compares the read-only fields with a room whose URLs begin with base.

@@ -74,7 +74,9 @@ func (h *Rooms) list(w http.ResponseWriter, r *api.Request) error {
 	}
 	rooms, unreachable := h.Service.List(r.Context(), span, search, func(name string) bool { return r.Caller.Allows(name, auth.Admin) })
 	return httpx.WritePageAs(w, r.Request, rooms, func(info sfu.RoomInfo) string { return info.Name },
-		func(info sfu.RoomInfo) roomView { return h.view(h.Service.SettingsOf(info), info) }, unreachable...)
+		func(info sfu.RoomInfo) roomView {
+			return h.view(h.Service.SettingsOf(info), info, h.urls(r, info.Name))
+		}, unreachable...)
 }
 
 func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
@@ -98,7 +100,7 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if err := checkNames(h.Access, r, body.publicationNames()); err != nil {
 		return err
 	}
-	if err := h.checkNew(roomName, body); err != nil {
+	if err := h.checkNew(r, roomName, body); err != nil {
 		return err
 	}
 	request, err := idempotentRequest(w, r)
@@ -153,7 +155,7 @@ func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 	if body.Name.Set && body.Name.Value != r.Room() {
 		return problem.InvalidField("A room cannot be renamed.")
 	}
-	if err := h.reconcile(r.Room(), &body); err != nil {
+	if err := h.reconcile(r, r.Room(), &body); err != nil {
 		return err
 	}
 	if err := h.Access.Storage.CheckMembers(r.Caller, r.Room(), body.Members.Value); err != nil {
@@ -204,7 +206,7 @@ func noContent(w http.ResponseWriter, err error) error {
 // write responds with a room and its ETag, or with 304 if the client has that version.
 func (h *Rooms) write(w http.ResponseWriter, r *api.Request, status int, settings cluster.Room) error {
 	info, _ := h.SFU.Info(settings.Name) // zero if the room has ended since
-	body, err := json.Marshal(h.view(settings, info))
+	body, err := json.Marshal(h.view(settings, info, h.urls(r, settings.Name)))
 	if err != nil {
 		return fmt.Errorf("encode room: %w", err)
 	}

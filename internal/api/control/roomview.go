@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/room"
@@ -110,7 +111,7 @@ type dvrView struct {
 }
 
 // view combines a room's settings with its state in the SFU.
-func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
+func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo, urls roomURLs) roomView {
 	v := roomView{
 		Name:            r.Name,
 		Title:           r.Title,
@@ -145,20 +146,7 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		Publications:    len(info.Publications),
 		Viewers:         info.Viewers + info.Beyond,
 		Audience:        audience.Of(info),
-		URLs: roomURLs{
-			WHIP:    h.BaseURL + "/whip/" + r.Name,
-			WHEP:    h.BaseURL + "/whep/" + r.Name,
-			Events:  h.BaseURL + "/v1/rooms/" + r.Name + "/events",
-			Play:    h.BaseURL + "/play/" + r.Name,
-			Publish: h.BaseURL + "/publish/" + r.Name,
-			Meet:    h.BaseURL + "/meet/" + r.Name,
-			Embed:   h.BaseURL + "/embed/" + r.Name,
-			HLS:     h.BaseURL + "/hls/" + r.Name + "/index.m3u8",
-			DVR:     h.BaseURL + "/dvr/" + r.Name + "/index.m3u8",
-			RTMP:    streamURL(h.RTMPURL, "/"+r.Name),
-			SRT:     streamURL(h.SRTURL, "?streamid=publish:"+r.Name),
-			RTSP:    streamURL(h.RTSPURL, "/"+r.Name),
-		},
+		URLs:            urls,
 	}
 	if r.Replace {
 		v.Conflict = room.ConflictReplace
@@ -176,4 +164,23 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		v.DVR = &dvrView{d.Keep, d.Viewers}
 	}
 	return v
+}
+
+// urls returns the URLs of a room for the client of a request.
+func (h *Rooms) urls(r *api.Request, room string) roomURLs {
+	base := r.Rebase(h.BaseURL)
+	return roomURLs{
+		WHIP:    base + "/whip/" + room,
+		WHEP:    base + "/whep/" + room,
+		Events:  base + "/v1/rooms/" + room + "/events",
+		Play:    base + "/play/" + room,
+		Publish: base + "/publish/" + room,
+		Meet:    base + "/meet/" + room,
+		Embed:   base + "/embed/" + room,
+		HLS:     base + "/hls/" + room + "/index.m3u8",
+		DVR:     base + "/dvr/" + room + "/index.m3u8",
+		RTMP:    streamURL(r.Rebase(h.RTMPURL), "/"+room),
+		SRT:     streamURL(r.Rebase(h.SRTURL), "?streamid=publish:"+room),
+		RTSP:    streamURL(r.Rebase(h.RTSPURL), "/"+room),
+	}
 }

@@ -56,7 +56,7 @@ func (h *Tokens) me(w http.ResponseWriter, r *api.Request) error {
 	}
 	view := callerView{Authentication: h.Access.Enabled(), Identity: r.Caller.Identity, Name: r.Caller.Name, Grants: []auth.Grant{}}
 	_, err := h.FFmpeg.Path()
-	view.FFmpeg, view.RTMP = err == nil, h.RTMPURL
+	view.FFmpeg, view.RTMP = err == nil, r.Rebase(h.RTMPURL)
 	for _, grant := range []auth.Grant{auth.Publish, auth.Subscribe, auth.Record, auth.Moderate, auth.Admin, auth.Call} {
 		if room == "" && r.Caller.AllowsSomewhere(grant) || room != "" && r.Caller.Allows(room, grant) {
 			view.Grants = append(view.Grants, grant)
@@ -120,18 +120,18 @@ func (h *Tokens) join(w http.ResponseWriter, r *api.Request) error {
 		return err
 	}
 	if joined.WaitingTicket != "" {
-		return h.writeWaiting(w, room, joined)
+		return h.writeWaiting(w, r, joined)
 	}
 	return h.writeJoined(w, r, joined)
 }
 
 // writeJoined responds with a room token.
 func (h *Tokens) writeJoined(w http.ResponseWriter, r *api.Request, joined access.Joined) error {
-	room := r.Room()
-	roomURL, whepURL := h.BaseURL+"/v1/rooms/"+room, h.BaseURL+"/whep/"+room
+	room, base := r.Room(), r.Rebase(h.BaseURL)
+	roomURL, whepURL := base+"/v1/rooms/"+room, base+"/whep/"+room
 	response := joinResponse{
 		Token: joined.Token, Expires: httpx.Time(joined.Expires), Identity: joined.Identity, Name: joined.Name, Grants: joined.Grants,
-		WHIP: h.BaseURL + "/whip/" + room + "/" + access.PublicationOf(joined.Identity), WHEP: []publicationURL{}, Program: whepURL,
+		WHIP: base + "/whip/" + room + "/" + access.PublicationOf(joined.Identity), WHEP: []publicationURL{}, Program: whepURL,
 		Events: roomURL + "/events?" + url.Values{api.TicketParam: {joined.EventTicket}}.Encode(), Messages: roomURL + "/messages",
 		ICEServers: h.ICEServers.ForBrowser(r.Context()), callSettings: callSettingsOf(joined.Room),
 	}

@@ -61,9 +61,9 @@ type waitingResponse struct {
 	Grants   []auth.Grant `json:"grants"`
 }
 
-func (h *Tokens) writeWaiting(w http.ResponseWriter, room string, j access.Joined) error {
+func (h *Tokens) writeWaiting(w http.ResponseWriter, r *api.Request, j access.Joined) error {
 	return httpx.WriteJSON(w, http.StatusAccepted, waitingResponse{
-		Ticket: j.WaitingTicket, Wait: h.BaseURL + "/v1/rooms/" + room + "/join/wait",
+		Ticket: j.WaitingTicket, Wait: r.Rebase(h.BaseURL) + "/v1/rooms/" + r.Room() + "/join/wait",
 		Expires: httpx.Time(j.Expires), Identity: j.Identity, Name: j.Name, Grants: j.Grants,
 	})
 }

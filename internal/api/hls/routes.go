@@ -255,7 +255,9 @@ func (h *Handlers) url(w http.ResponseWriter, r *api.Request) error {
 		return err
 	}
 	view := urlView{URL: h.BaseURL + "/hls/" + room.Name + "/" + hls.Index}
-	if !h.Playlists.IsPublic(room) {
+	if h.Playlists.IsPublic(room) {
+		view.URL = r.Rebase(view.URL)
+	} else {
 		key, until, err := h.Playlists.Sign(r.Context(), r.Caller, room, life)
 		if err != nil {
 			return err
@@ -271,6 +273,8 @@ func (h *Handlers) url(w http.ResponseWriter, r *api.Request) error {
 		view.DVRURL = h.BaseURL + "/dvr/" + room.Name + "/" + hls.Index
 		if key != "" {
 			view.DVRURL += "?" + keyParam + "=" + key
+		} else {
+			view.DVRURL = r.Rebase(view.DVRURL)
 		}
 	}
 	return httpx.WriteJSON(w, http.StatusOK, view)

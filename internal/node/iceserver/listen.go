@@ -125,11 +125,22 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 		}
 		for _, transport := range []string{"udp", "tcp"} {
 			for _, host := range hosts {
-				t.addURI("turn", host.String(), bound.Port(), transport)
+				t.addURI("turn", host.String(), publicPort(bound, host, cfg.Sessions), transport)
 			}
 		}
 		return nil
 	}
+}
+
+// publicPort returns the port at which clients reach TURN at host. If TURN shares the media port, that
+// is the advertised one.
+func publicPort(bound netip.AddrPort, host netip.Addr, sessions *session.Table) uint16 {
+	for _, c := range sessions.Candidates() {
+		if c.Addr() == host && ports.Same(bound, sessions.MediaAddr()) {
+			return c.Port()
+		}
+	}
+	return bound.Port()
 }
 
 // listenUDP opens a UDP socket, or shares the media socket if that has the same address.

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/base/eventstream"
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -29,7 +30,9 @@ const (
 	headerHops    = "Sluice-Hops"    // the number of nodes that have proxied the request
 	headerClient  = "Sluice-Client"  // the client's address and port
 	headerRequest = "Sluice-Request" // the request ID, for the logs of all nodes
-	headerBase    = "Sluice-Base"    // in a response: the base of the URLs in it
+	headerNear    = "Sluice-Near"    // with headerOrigin, the reach.Route
+	headerOrigin  = "Sluice-Origin"
+	headerBase    = "Sluice-Base" // in a response: the base of the URLs in it
 
 	// maxHops allows for a node that proxies to a room's former owner, which proxies
 	// to the current one.
@@ -154,6 +157,10 @@ func setHopHeaders(out http.Header, w http.ResponseWriter, r *http.Request) {
 	out.Set(headerHops, strconv.Itoa(HopOf(r).Count+1))
 	out.Set(headerClient, r.RemoteAddr)
 	out.Set(headerRequest, w.Header().Get("X-Request-Id"))
+	route := reach.Of(r)
+	near, _ := route.Near.MarshalText() // never fails
+	out.Set(headerNear, string(near))
+	out.Set(headerOrigin, route.Origin)
 }
 
 // rewriteHeaders puts this node's base URL into the headers of another node's
@@ -200,8 +207,10 @@ func acceptProxied(public http.Handler, baseURL string) http.Handler {
 			return
 		}
 		r = WithHop(r, Hop{hops, r.Header.Get(headerRequest)})
+		near, _ := netip.ParseAddr(r.Header.Get(headerNear)) // zero if unknown
+		r = reach.With(r, reach.Route{Near: near, Origin: reach.CleanOrigin(r.Header.Get(headerOrigin))})
 		r.RemoteAddr = client.String()
-		for _, name := range []string{headerHops, headerClient, headerRequest} {
+		for _, name := range []string{headerHops, headerClient, headerRequest, headerNear, headerOrigin} {
 			r.Header.Del(name)
 		}
 		w.Header().Set(headerBase, baseURL)

@@ -1,6 +1,7 @@
 package mux
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,22 +13,26 @@ const maxOwnCandidates = 16
 
 // Candidates returns the addresses at which peers can reach the media socket: the
 // advertised addresses if there are any, else the listen address if it is specific,
-// else the addresses of the network interfaces.
-func Candidates(listen netip.AddrPort, advertise []netip.Addr) ([]netip.AddrPort, error) {
-	addrs := slices.Clone(advertise)
+// else the addresses of the network interfaces. Port 0 stands for the listen port.
+func Candidates(listen netip.AddrPort, advertise []netip.AddrPort) (list []netip.AddrPort, err error) {
 	switch {
-	case len(addrs) > 0:
+	case len(advertise) > 0:
 	case !listen.Addr().IsUnspecified():
-		addrs = []netip.Addr{listen.Addr()}
+		advertise = []netip.AddrPort{listen}
 	default:
-		var err error
-		if addrs, err = InterfaceAddresses(func(string) bool { return true }); err != nil {
+		addrs, err := InterfaceAddresses(func(string) bool { return true })
+		if err != nil {
 			return nil, err
 		}
+		for _, a := range addrs {
+			advertise = append(advertise, netip.AddrPortFrom(a, 0))
+		}
 	}
-	list := make([]netip.AddrPort, 0, len(addrs))
-	for _, a := range addrs[:min(len(addrs), maxOwnCandidates)] {
-		list = append(list, netip.AddrPortFrom(a.Unmap(), listen.Port()))
+	for _, a := range advertise {
+		candidate := netip.AddrPortFrom(a.Addr().Unmap(), cmp.Or(a.Port(), listen.Port()))
+		if len(list) < maxOwnCandidates && !slices.Contains(list, candidate) {
+			list = append(list, candidate)
+		}
 	}
 	return list, nil
 }

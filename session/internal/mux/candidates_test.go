@@ -8,22 +8,23 @@ import (
 )
 
 func TestCandidates(t *testing.T) {
-	addrs := func(list ...string) []netip.Addr {
-		var all []netip.Addr
+	addrs := func(list ...string) []netip.AddrPort {
+		var all []netip.AddrPort
 		for _, a := range list {
-			all = append(all, netip.MustParseAddr(a))
+			all = append(all, netip.MustParseAddrPort(a))
 		}
 		return all
 	}
 	for _, c := range []struct {
 		listen    string
-		advertise []netip.Addr
+		advertise []netip.AddrPort
 		want      []string
 	}{
 		{"127.0.0.1:7", nil, []string{"127.0.0.1:7"}},
 		{"[::1]:7", nil, []string{"[::1]:7"}},
-		{"127.0.0.1:7", addrs("192.0.2.1", "2001:db8::1"), []string{"192.0.2.1:7", "[2001:db8::1]:7"}},
-		{"[::]:7", addrs("::ffff:192.0.2.1"), []string{"192.0.2.1:7"}},
+		{"127.0.0.1:7", addrs("192.0.2.1:0", "[2001:db8::1]:0"), []string{"192.0.2.1:7", "[2001:db8::1]:7"}},
+		{"[::]:7", addrs("[::ffff:192.0.2.1]:0"), []string{"192.0.2.1:7"}},
+		{"[::]:7", addrs("192.0.2.1:9", "192.0.2.1:0", "192.0.2.1:7"), []string{"192.0.2.1:9", "192.0.2.1:7"}},
 	} {
 		got, err := Candidates(netip.MustParseAddrPort(c.listen), c.advertise)
 		if err != nil {

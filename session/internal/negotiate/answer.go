@@ -13,6 +13,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/reach"
 )
 
 // AnswerConfig holds the gateway's own parameters for an answer.
@@ -21,7 +22,8 @@ type AnswerConfig struct {
 	UFrag, Pwd  string
 	Fingerprint string // sha-256, colon form
 	Candidates  []netip.AddrPort
-	TCP         bool // the candidates also accept ICE-TCP
+	Near        netip.Addr // orders Candidates; see reach.Route
+	TCP         bool       // the candidates also accept ICE-TCP
 	// Viewers only:
 	CNAME  string
 	Prefer []webrtc.RTPCodecCapability // codecs being published, listed first in the answer
@@ -444,17 +446,16 @@ func (c Codec) describe(m *sdp.MediaDescription) {
 }
 
 // candidateLines returns the a=candidate values for all addresses of the media port.
-// UDP precedes TCP and IPv4 precedes IPv6, because ffmpeg uses only the first host
-// candidate. Only component 1 is needed, since RTCP is multiplexed. No candidates are
+// UDP precedes TCP, and the client's most likely address comes first, because ffmpeg uses only the first
+// host candidate. Only component 1 is needed, since RTCP is multiplexed. No candidates are
 // added later.
 func (c *AnswerConfig) candidateLines() []string {
-	sorted := make([]netip.AddrPort, 0, len(c.Candidates))
-	for _, a := range c.Candidates {
-		sorted = append(sorted, netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port()))
+	addrs := make([]netip.AddrPort, 0, len(c.Candidates))
+	for _, a := range reach.Order(c.Candidates, c.Near) {
+		addrs = append(addrs, netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port()))
 	}
-	slices.SortStableFunc(sorted, func(a, b netip.AddrPort) int { return a.Addr().BitLen() - b.Addr().BitLen() })
-	out := make([]string, 0, 2*len(sorted))
-	for i, a := range sorted {
+	out := make([]string, 0, 2*len(addrs))
+	for i, a := range addrs {
 		// RFC 8445 section 5.1.2.1: host, local preference by position, component 1.
 		priority := 126<<24 | (65535-i)<<8 | 255
 		out = append(out, fmt.Sprintf("%d 1 udp %d %s %d typ host", i+1, priority, a.Addr(), a.Port()))
@@ -462,11 +463,11 @@ func (c *AnswerConfig) candidateLines() []string {
 	if !c.TCP {
 		return out
 	}
-	for i, a := range sorted {
+	for i, a := range addrs {
 		// RFC 6544 section 4.2: lower than any UDP candidate; 4 is the direction
 		// preference for passive.
 		priority := 90<<24 | (4<<13|8191-i)<<8 | 255
-		out = append(out, fmt.Sprintf("%d 1 tcp %d %s %d typ host tcptype passive", len(sorted)+i+1, priority, a.Addr(), a.Port()))
+		out = append(out, fmt.Sprintf("%d 1 tcp %d %s %d typ host tcptype passive", len(addrs)+i+1, priority, a.Addr(), a.Port()))
 	}
 	return out
 }

@@ -8,6 +8,7 @@ type Cause string
 const (
 	CauseNoICE          Cause = "no-ice"
 	CausePrivateAddress Cause = "address-private"
+	CauseAddressFamily  Cause = "address-family"
 	CauseICERefused     Cause = "ice-refused"
 	CauseRelayRefused   Cause = "relay-refused"
 	CauseOneWay         Cause = "udp-one-way"

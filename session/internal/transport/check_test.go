@@ -50,7 +50,7 @@ func openViewers(tb testing.TB, n int) (*mux.Mux, []*Viewer) {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		local := g.NewAnswerConfig(nil)
+		local := g.NewAnswerConfig(Peer{}, nil)
 		_, sections, active, err := o.AnswerViewer(local)
 		if err != nil {
 			tb.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/session/internal/mux"
 )
 
@@ -123,20 +124,13 @@ func (a attempt) noICECause(d *diagnostics, now time.Time) Cause {
 	case d.relayRefused.Load(), a.traces.HasRelayRefusal(a.peer.SessionID, a.peer.Addr, now):
 		d.relayRefused.Store(true) // remember it: the peer may not try again
 		return CauseRelayRefused
-	case isPublic(a.peer.Addr) && !slices.ContainsFunc(a.candidates, func(c netip.AddrPort) bool { return isPublic(c.Addr()) }):
+	case reach.IsPublic(a.peer.Addr) && !slices.ContainsFunc(a.candidates, func(c netip.AddrPort) bool { return reach.IsPublic(c.Addr()) }):
 		return CausePrivateAddress
+	case a.peer.Addr.IsGlobalUnicast() && !slices.ContainsFunc(a.candidates, func(c netip.AddrPort) bool { return c.Addr().Is4() == a.peer.Addr.Is4() }):
+		return CauseAddressFamily
 	default:
 		return CauseNoICE
 	}
-}
-
-// carrierNAT is the shared address space for carrier-grade NAT.
-var carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
-
-// isPublic reports whether a is routable on the internet.
-func isPublic(a netip.Addr) bool {
-	a = a.Unmap()
-	return a.IsGlobalUnicast() && !a.IsPrivate() && !carrierNAT.Contains(a)
 }
 
 // timeoutCause returns why DTLS has not completed although valid checks arrived.

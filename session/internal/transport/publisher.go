@@ -74,7 +74,7 @@ func (p *Publisher) answer(o *negotiate.Offer, plan *negotiate.IngestPlan) ([]by
 		return nil, err
 	}
 	p.in.setExtensions(extensions, plan.TWCC)
-	answer, err := o.FinishIngest(pionAnswer, p.group.cfg.answerConfig(own))
+	answer, err := o.FinishIngest(pionAnswer, p.group.cfg.answerConfig(own, p.peer))
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,7 @@ type Session interface {
 type Peer struct {
 	SessionID string     // the public ID
 	Addr      netip.Addr // source of the HTTP request; zero if unknown
+	Near      netip.Addr // see reach.Route
 }
 
 // Info is a snapshot of a transport.
@@ -62,10 +63,10 @@ type Usage struct {
 }
 
 // answerConfig returns the SDP parameters of a session with the given local credentials.
-func (c *Config) answerConfig(local negotiate.Credentials) negotiate.AnswerConfig {
+func (c *Config) answerConfig(local negotiate.Credentials, peer Peer) negotiate.AnswerConfig {
 	return negotiate.AnswerConfig{
 		SessionID: newSDPSession(), UFrag: local.UFrag, Pwd: local.Pwd,
-		Fingerprint: c.Fingerprint, Candidates: c.Candidates, TCP: c.TCP,
+		Fingerprint: c.Fingerprint, Candidates: c.Candidates, Near: peer.Near, TCP: c.TCP,
 	}
 }
 

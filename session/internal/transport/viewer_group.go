@@ -47,9 +47,9 @@ func NewViewerGroup(cfg Config, plane *egress.Plane) *ViewerGroup {
 
 // NewAnswerConfig returns the SDP parameters for a new viewer, with random credentials.
 // The codecs in prefer are those being published.
-func (g *ViewerGroup) NewAnswerConfig(prefer []webrtc.RTPCodecCapability) negotiate.AnswerConfig {
+func (g *ViewerGroup) NewAnswerConfig(peer Peer, prefer []webrtc.RTPCodecCapability) negotiate.AnswerConfig {
 	local := newCredentials()
-	c := g.cfg.answerConfig(negotiate.Credentials(local))
+	c := g.cfg.answerConfig(negotiate.Credentials(local), peer)
 	c.CNAME, c.Prefer = newUFrag(), prefer
 	return c
 }

@@ -1,0 +1,87 @@
+package api
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/sluicemedia/sluice/internal/base/reach"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+)
+
+// URLs says how the URLs in a response are adapted to its request. Handlers begin all URLs with Base.
+type URLs struct {
+	Base string // the node's base URL, without a trailing slash
+	// FollowHost replaces Base by the origin that the client asked for. That origin is never stored,
+	// signed or cached, so a forged Host affects only its sender.
+	FollowHost bool
+	// RelativeLocation reduces the Location of a new session to a path, unless its offer was redirected.
+	RelativeLocation bool
+}
+
+// baseFor returns the base URL that works for the client of a request.
+func (u *URLs) baseFor(r *http.Request) string {
+	if !u.FollowHost {
+		return u.Base
+	}
+	asked := reach.Of(r).Origin
+	if asked == "" || strings.HasPrefix(asked, "https:") != strings.HasPrefix(u.Base, "https:") {
+		return u.Base
+	}
+	return asked
+}
+
+// Rebase adapts a URL of this node, of any protocol, for the body of the response to r. A client on the
+// node's own port of loopback keeps the node's URL, because it will pass that on to others.
+func (r *Request) Rebase(text string) string {
+	if r.urls == nil || !r.urls.FollowHost {
+		return text
+	}
+	base := r.urls.baseFor(r.Request)
+	own, ownErr := url.Parse(r.urls.Base)
+	asked, askedErr := url.Parse(base)
+	if ownErr != nil || askedErr != nil || httpx.IsLoopback(asked.Hostname()) && asked.Port() == own.Port() {
+		return text
+	}
+	if rest, ok := strings.CutPrefix(text+"/", r.urls.Base+"/"); ok {
+		return strings.TrimSuffix(base+"/"+rest, "/")
+	}
+	other, err := url.Parse(text)
+	if err != nil || other.Hostname() != own.Hostname() || other.Port() == "" {
+		return text
+	}
+	other.Host = net.JoinHostPort(asked.Hostname(), other.Port())
+	return other.String()
+}
+
+// rebaseHeaders adapts Location and Link in a response to r, unless a cache may store it.
+func (r *Request) rebaseHeaders(h http.Header, route *Route) {
+	location := h.Get("Location")
+	hasURLs, isUncached := location != "" || h.Get("Link") != "", strings.Contains(h.Get("Cache-Control"), "no-store")
+	if !hasURLs || !isUncached || r.isProxied() { // the node that the client has reached adapts a proxied response
+		return
+	}
+	own, base := r.urls.Base+"/", r.urls.baseFor(r.Request)+"/"
+	for i, link := range h["Link"] {
+		if rest, ok := strings.CutPrefix(link, "<"+own); ok {
+			h["Link"][i] = "<" + base + rest
+		}
+	}
+	rest, isOwn := strings.CutPrefix(location, own)
+	if !isOwn {
+		return
+	}
+	// Clients resolve a path against the URL that they were given, not the one they were redirected to.
+	if r.urls.RelativeLocation && route.Opens != "" && r.Hops() == 0 && strings.HasPrefix(rest, "s/") {
+		base = strings.TrimPrefix(own, originPrefix(own))
+	}
+	h.Set("Location", base+rest)
+}
+
+// originPrefix returns the part of a URL before its path, which must not be empty.
+func originPrefix(text string) string {
+	scheme, rest, _ := strings.Cut(text, "://")
+	host, _, _ := strings.Cut(rest, "/")
+	return scheme + "://" + host
+}

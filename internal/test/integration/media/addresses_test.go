@@ -1,0 +1,155 @@
+package media_test
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
+)
+
+// askAs sends a request with a Host of its own, and does not follow a redirect.
+func askAs(t *testing.T, n fixture.Node, host, method, path, kind, body string) fixture.Response {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, n.LocalURL()+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Host = host
+	r.Header.Set("Content-Type", kind)
+	resp, err := sim.Client(t).Transport.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode >= http.StatusBadRequest {
+		t.Fatalf("%s %s: got %d %s, %v", method, path, resp.StatusCode, text, err)
+	}
+	return fixture.Response{StatusCode: resp.StatusCode, Header: resp.Header, Body: string(text)}
+}
+
+func offerAs(t *testing.T, n fixture.Node, host, path string) fixture.Response {
+	t.Helper()
+	return askAs(t, n, host, "POST", path, "application/sdp", fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+}
+
+func withoutNodeURL(c *gateway.Config) { c.URL, c.NodeURL = "", "" }
+
+// The second node passes each request on to the room's owner.
+func TestAddressesSuitTheClient(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 2, withoutNodeURL, func(c *gateway.Config) { c.Advertise = []string{"203.0.113.7:2002", "192.168.1.10:8189"} })
+		for _, n := range nodes {
+			for host, candidate := range map[string]string{"192.168.1.10:8080": "192.168.1.10 8189", "203.0.113.7:18080": "203.0.113.7 2002"} {
+				resp := offerAs(t, n, host, "/whip/room")
+				_, first, _ := strings.Cut(resp.Body, "a=candidate:")
+				if first, _, _ = strings.Cut(first, "\n"); !strings.Contains(first, candidate) {
+					t.Errorf("%s at %s: got the first candidate %s, want %s", host, n.Name(), first, candidate)
+				}
+				session, links := "http://"+host+"/s/n1.", strings.Join(resp.Header.Values("Link"), " ")
+				if got := resp.Header.Get("Location"); !strings.HasPrefix(got, session) || !strings.Contains(links, "<"+session) {
+					t.Errorf("%s at %s: got %s and %s, want URLs below %s", host, n.Name(), got, links, session)
+				}
+				if got := askAs(t, n, host, "GET", "/v1/rooms/room", "", "").Body; !strings.Contains(got, `"http://`+host+`/whep/room"`) {
+					t.Errorf("%s at %s: got %s, want the room's URLs at that host", host, n.Name(), got)
+				}
+			}
+		}
+	})
+}
+
+func TestForgedHostReachesNoOtherClient(t *testing.T) {
+	t.Parallel()
+	const forged = "forged.example"
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, withoutNodeURL)
+		askAs(t, n, forged, "POST", "/v1/rooms", "application/json", `{"name":"room"}`)
+		stream := fixture.OpenStream(t, fixture.HTTP1.Client(t), n.LocalURL()+"/v1/rooms/room/events")
+		way := gatewaytest.Way{HTTP: &http.Client{Transport: hostForger{sim.Client(t).Transport, forged}}}
+		gatewaytest.PublishBy(t, n.LocalURL(), "room", 30, way, fixture.CodecNamed(t, "VP8"))
+		for what, text := range map[string]string{
+			"the event":  string(stream.RoomEvent(t, events.PublicationStarted).Data),
+			"the room":   n.Do(t, "GET", "/v1/rooms/room", nil, "").Body,
+			"an invite":  askAs(t, n, forged, "POST", "/v1/rooms/room/invites", "application/json", `{}`).Body,
+			"the player": askAs(t, n, forged, "GET", "/play/room", "", "").Body,
+		} {
+			if strings.Contains(text, forged) {
+				t.Errorf("%s has the forged host: %s", what, text)
+			}
+		}
+	})
+}
+
+// hostForger changes the Host of requests, and sends all of them to the first one's address.
+type hostForger struct {
+	next http.RoundTripper
+	host string
+}
+
+func (f hostForger) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Host = f.host
+	resp, err := f.next.RoundTrip(r)
+	if err == nil {
+		resp.Header.Set("Location", strings.Replace(resp.Header.Get("Location"), f.host, r.URL.Host, 1))
+	}
+	return resp, err
+}
+
+func TestConfiguredURLIgnoresHost(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, func(c *gateway.Config) { c.URL = "http://media.example.org" })
+		if got := offerAs(t, n, "forged.example", "/whip/room").Header.Get("Location"); !strings.HasPrefix(got, "http://media.example.org/s/") {
+			t.Errorf("got %s, want a URL below --url", got)
+		}
+	})
+}
+
+func TestRelativeLocation(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 2, func(c *gateway.Config) {
+			c.RelativeLocation, c.URL = true, "http://media.example.org/live"
+			c.HTTP = "127.0.0.1:800" + c.Node[1:]
+			c.NodeURL = "http://" + c.HTTP
+		})
+		if got := offerAs(t, nodes[0], "media.example.org", "/whip/room").Header.Get("Location"); !strings.HasPrefix(got, "/live/s/n1.") {
+			t.Errorf("got %s, want a path", got)
+		}
+		var redirect string
+		testwait.Eventually(t, "the other node redirects", func() bool {
+			resp := offerAs(t, nodes[1], "media.example.org", "/whip/room")
+			redirect = resp.Header.Get("Location")
+			return resp.StatusCode == http.StatusTemporaryRedirect
+		})
+		got := offerAs(t, nodes[0], "127.0.0.1:8001", strings.TrimPrefix(redirect, "http://127.0.0.1:8001")).Header.Get("Location")
+		if !strings.HasPrefix(got, "http://media.example.org/live/s/n1.") {
+			t.Errorf("after a redirect: got %s, want an absolute URL", got)
+		}
+	})
+}
+
+func TestLenientPatchReportsAMalformedFragment(t *testing.T) {
+	t.Parallel()
+	for isLenient, want := range map[bool]int{false: http.StatusPreconditionRequired, true: http.StatusBadRequest} {
+		sim.Run(t, func(t *testing.T) {
+			n := fixture.Start(t, func(c *gateway.Config) { c.PatchLenient = isLenient })
+			session, _ := n.Post(t, "/whip/room", "", fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+			resp := n.Do(t, "PATCH", session, []string{"Content-Type", "application/trickle-ice-sdpfrag"}, `{"candidate":"candidate:1 1 udp 1 192.0.2.5 9 typ host"}`)
+			if resp.StatusCode != want {
+				t.Errorf("lenient %t: got %d %s, want %d", isLenient, resp.StatusCode, resp.Body, want)
+			}
+		})
+	}
+}
