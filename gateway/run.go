@@ -40,7 +40,7 @@ func (g *Gateway) Run(ctx context.Context) (err error) {
 	err = g.wait(ctx, failed)
 
 	// A supervisor kills the node at the drain deadline, so the drain leaves time to stop.
-	g.drainer.Stop(err == nil, g.cfg.ShutdownDelay, max(0, g.drainer.Settings().Deadline-httpStopTimeout))
+	g.drainer.Stop(stopCtx, err == nil, g.cfg.ShutdownDelay, max(0, g.drainer.Settings().Deadline-httpStopTimeout))
 	g.log.Info("node stopping", "sessions", len(g.media.Sessions.List()))
 	err = errors.Join(err, g.shutdown(stopCtx))
 	g.log.Info("node stopped", "node", g.node.ID)

@@ -83,6 +83,18 @@ func (a *Archive) HandOver(ctx context.Context, room, node string) *Handover {
 	return h
 }
 
+// Leave stops the recordings of a room that another node has taken over without a handover. They
+// continue for a moment, so that they overlap with those that the other node has started.
+func (a *Archive) Leave(room string) {
+	a.table.change(func() {
+		for e := range a.table.active {
+			if e.Room == room && e.State == Recording && e.isVisible() && e.Successor == "" && e.left.IsZero() {
+				e.left = time.Now()
+			}
+		}
+	})
+}
+
 // covers reports whether the handover applies to e. The caller must hold entryTable.mu.
 func (h *Handover) covers(e *entry) bool {
 	return e.Room == h.room && e.State == Recording && e.isVisible() && !e.stopping && e.Successor == ""

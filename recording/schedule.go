@@ -133,7 +133,8 @@ func (s *scheduler) run(ctx context.Context) {
 // those for which the disk is too full.
 func (s *scheduler) enforceLimits(now time.Time) {
 	for _, e := range s.table.filterActive(func(e *entry) bool {
-		return e.State == moving && now.Sub(e.since) >= overlap || e.Tentative && now.Sub(e.since) >= tentativeTimeout
+		hasLeft := e.State == Recording && !e.left.IsZero() && now.Sub(e.left) >= overlap
+		return hasLeft || e.State == moving && now.Sub(e.since) >= overlap || e.Tentative && now.Sub(e.since) >= tentativeTimeout
 	}) {
 		s.table.stopRecorder(e, recorder.Moved)
 	}

@@ -60,6 +60,7 @@ type entry struct {
 	failures   int                // consecutive failures of the next job
 	retryAt    time.Time          // no job starts before this time
 	since      time.Time          // time of the last progress
+	left       time.Time          // see Archive.Leave; zero before it
 	damage     map[int]string     // descriptions of damaged media files, by part
 	progress   float64            // of the running jobCompose
 

@@ -65,7 +65,7 @@ func (rs *Rooms) ExpectedFlow(p Playback) Flow {
 		room: r, name: p.Publication, cfg: SubscriptionConfig{Speakers: p.Speakers},
 		off: [kinds]bool{audio: p.NoAudio, video: p.NoVideo}, selection: p.Selection,
 	}
-	if !s.isLive() && !r.settings.Wait {
+	if !s.isLive() && !r.settings.Wait && !rs.expectsPublisher(p.Room) {
 		return Flow{}
 	}
 	return s.flow(time.Now())

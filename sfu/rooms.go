@@ -43,10 +43,11 @@ type Rooms struct {
 	closed   bool       // no new rooms, claims and subscriptions
 	stopped  bool       // no new goroutines
 	rooms    map[string]*room
-	names    []string            // sorted room names
-	occupied map[*room]struct{}  // see occupiedRooms
-	tracks   map[*Track]struct{} // tracks with a running goroutine
-	ended    TrackStats          // totals of the tracks that have ended
+	names    []string             // sorted room names
+	occupied map[*room]struct{}   // see occupiedRooms
+	tracks   map[*Track]struct{}  // tracks with a running goroutine
+	ended    TrackStats           // totals of the tracks that have ended
+	expected map[string]time.Time // until when, by room; see ExpectPublishers
 }
 
 // NewRooms returns an empty set of rooms. The caller must Close it.

@@ -104,7 +104,11 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	if !validName(roomName) || publication != "" && !validName(publication) {
 		return nil, ErrName
 	}
-	r, err := rs.lockRoom(roomName)
+	lock, isExpected := rs.lockRoom, rs.expectsPublisher(roomName)
+	if isExpected {
+		lock = rs.lockOrCreateRoom
+	}
+	r, err := lock(roomName)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +117,7 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	s.allocation.sub = s
 	s.setSteering(cfg.Steering)
 	live := s.isLive()
-	if !live && !r.settings.Wait {
+	if !live && !r.settings.Wait && !isExpected {
 		return nil, ErrNotLive
 	}
 	if atLimit(r.subscriptions.len(), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {

@@ -167,7 +167,7 @@ func (n *Node) ReportLoad(source func() cluster.Load) { n.load.Store(&source) }
 func (n *Node) Load() cluster.Load {
 	if source := n.load.Load(); source != nil {
 		load := (*source)()
-		load.Full = load.Full || n.Registry.Outdated() != nil
+		load.Full = load.Full || n.Registry.Outdated() != nil || n.HasDiskFault()
 		return load
 	}
 	return cluster.Load{Full: true}
@@ -194,6 +194,15 @@ func (n *Node) CheckRegistry() error {
 		return problem.New("starting")
 	}
 	return nil
+}
+
+// IsCutOff reports whether this member of a cluster reaches no leader, and hence no majority.
+func (n *Node) IsCutOff() bool { return n.Clustered() && n.Registry.Status().Leader == "" }
+
+// HasDiskFault reports whether this member of a cluster has a leader, but its disk is full or hangs.
+func (n *Node) HasDiskFault() bool {
+	s := n.Registry.Status()
+	return n.Clustered() && s.Leader != "" && s.Leader != n.ID && !s.Quorum
 }
 
 // Accepting reports whether the node is running, and neither draining nor stopping.

@@ -104,6 +104,18 @@ func (s *Service) serveActiveRooms(_ context.Context, query url.Values) (any, er
 	return list, nil
 }
 
+// InfoOn returns a room as another node sees it, without tracks. A room that is idle there has no publications.
+func InfoOn(ctx context.Context, rpc *noderpc.RPC, node, name string) (sfu.RoomInfo, error) {
+	query := noderpc.Span{Last: name}.Query()
+	query.Set("search", name)
+	var list []sfu.RoomInfo
+	err := rpc.Query(ctx, node, pathRooms, query, &list)
+	if i := slices.IndexFunc(list, func(info sfu.RoomInfo) bool { return info.Name == name }); i >= 0 {
+		return list[i], err
+	}
+	return sfu.RoomInfo{}, err
+}
+
 // FindPublication returns a publication of a room in the SFU, and that room.
 func FindPublication(rooms *sfu.Rooms, room, name string) (pub sfu.PublicationInfo, info sfu.RoomInfo, err error) {
 	if info, err = rooms.Info(room); err != nil {

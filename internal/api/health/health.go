@@ -15,22 +15,27 @@ import (
 // probe responds with 200 and its name while check is true, and otherwise with 503.
 type probe struct {
 	name  string
-	check func() bool
+	check func(*http.Request) bool
 }
 
-func live() probe { return probe{"ok", func() bool { return true }} }
+func live() probe { return probe{"ok", func(*http.Request) bool { return true }} }
 
 // started succeeds once the registry has caught up.
-func started(n *node.Node) probe { return probe{"started", n.Started} }
-
-// ready succeeds while the node accepts new sessions.
-func ready(n *node.Node) probe {
-	return probe{"ready", func() bool { return n.Accepting() && n.CheckRegistry() == nil }}
+func started(n *node.Node) probe {
+	return probe{"started", func(*http.Request) bool { return n.Started() }}
 }
 
-func (p probe) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+// ready succeeds while the node accepts new sessions. With the parameter quorum, it must also reach a majority.
+func ready(n *node.Node) probe {
+	return probe{"ready", func(r *http.Request) bool {
+		lacksQuorum := r.URL.Query().Has("quorum") && n.IsCutOff()
+		return n.Accepting() && n.CheckRegistry() == nil && !lacksQuorum
+	}}
+}
+
+func (p probe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status, text := http.StatusOK, p.name
-	if !p.check() {
+	if !p.check(r) {
 		status, text = http.StatusServiceUnavailable, "not "+p.name
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

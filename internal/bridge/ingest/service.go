@@ -22,6 +22,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/drain"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -130,17 +131,16 @@ func (s *Service) Reconnect(id, to string) (notified bool, err error) {
 	return s.received[id] != nil, nil
 }
 
-// Forwarded returns, for each encoder that is connected here but has its session on another
-// node, the function that disconnects it.
-func (s *Service) Forwarded() (closers []func()) {
+// Forwarded returns the encoders that are connected here but have their sessions on another node.
+func (s *Service) Forwarded() (encoders []drain.Forwarded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for st := range s.streams {
 		if st.forwarded.Load() {
-			closers = append(closers, st.cancel)
+			encoders = append(encoders, drain.Forwarded{Room: st.request.Room, Disconnect: st.cancel})
 		}
 	}
-	return closers
+	return encoders
 }
 
 // Collect is a metrics.Source.

@@ -3,8 +3,8 @@
 // Rooms move without interrupting media. Clients that read their session's events are
 // then asked to reconnect, and open the new session before they close the old one. All
 // other clients stay until shortly before the deadline, while this node relays their
-// media to or from the room's new owner. A stopping node does not wait that long if only
-// encoders are left, unless Settings.WaitForEncoders is set.
+// media to or from the room's new owner (closing.go). A stopping node does not wait that long
+// if only encoders are left, unless Settings.WaitForEncoders is set.
 //
 // A drain has one goroutine for its sessions, and up to maxMoves for its rooms.
 package drain
@@ -23,6 +23,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/session/sse"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -75,6 +76,8 @@ type Reconnector interface {
 // Viewers is the Reconnector of viewers.
 type Viewers interface {
 	Reconnector
+	// Events returns the event streams of a viewer.
+	Events(id string) (*sse.Session, error)
 	// Resume returns the state with which a viewer's next session continues on the same
 	// layer, or "".
 	Resume(id string) string
@@ -86,9 +89,13 @@ type Viewers interface {
 // Encoders is the Reconnector of publishers that use another protocol than WHIP.
 type Encoders interface {
 	Reconnector
-	// Forwarded returns, for each encoder that is connected to this node but has its session on
-	// another, the function that disconnects it.
-	Forwarded() []func()
+	Forwarded() []Forwarded
+}
+
+// Forwarded is an encoder that is connected to this node, but has its session on another.
+type Forwarded struct {
+	Room       string
+	Disconnect func()
 }
 
 // TURN is the node's TURN server.
@@ -198,8 +205,8 @@ func setState(ctx context.Context, n *node.Node, state cluster.State) error {
 
 // Stop prepares the node to stop: it refuses new sessions and ends any drain. If
 // graceful is set, it drains if another node is up, and returns no earlier than after
-// delay. It takes at most deadline.
-func (d *Drainer) Stop(graceful bool, delay, deadline time.Duration) {
+// delay. It takes at most deadline. The caller then closes the publishers with the media port.
+func (d *Drainer) Stop(ctx context.Context, graceful bool, delay, deadline time.Duration) {
 	earliest := time.Now().Add(min(delay, deadline))
 	d.cfg.Node.SetAccepting(false)
 	d.cfg.TURN.Drain(true)
@@ -210,6 +217,7 @@ func (d *Drainer) Stop(graceful bool, delay, deadline time.Duration) {
 		time.Sleep(time.Until(earliest))
 	}
 	d.cancel()
+	d.cfg.endAtStop(ctx)
 }
 
 // cancel ends the drain and reports whether there was one.

@@ -2,7 +2,6 @@ package drain
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,12 +37,17 @@ func (r *run) announce(ctx context.Context) {
 // moveRooms tries once to move each room, and reports whether all have moved.
 func (r *run) moveRooms(ctx context.Context) (allMoved bool) {
 	r.announce(ctx)
+	return r.moveAll(ctx, r.roomsToMove())
+}
+
+// moveAll tries once to move each of the rooms, and reports whether all have moved.
+func (c *Config) moveAll(ctx context.Context, rooms []cluster.Owner) (allMoved bool) {
 	var failed atomic.Bool
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxMoves)
-	for i, owner := range r.roomsToMove() {
+	for i, owner := range rooms {
 		slots <- struct{}{}
-		candidates := r.Placer.Nearest() // nodes may have become full or stopped
+		candidates := c.Owner.Successors() // nodes may have become full or stopped
 		if len(candidates) == 0 || ctx.Err() != nil {
 			failed.Store(true)
 			break
@@ -51,31 +55,16 @@ func (r *run) moveRooms(ctx context.Context) (allMoved bool) {
 		wg.Go(func() {
 			defer func() { <-slots }()
 			target := candidates[i%len(candidates)]
-			if _, err := r.Owner.Move(ctx, owner, target); err != nil {
-				if errors.Is(err, cluster.ErrNoLeader) && r.Node.Registry.Outdated() != nil {
-					r.unconfirmed.LoadOrStore(owner.Room, target.Node)
-					return
-				}
+			if _, err := c.Owner.Move(ctx, owner, target); err != nil {
 				failed.Store(true)
 				if ctx.Err() == nil {
-					r.Log.Warn("a room could not be moved yet", "room", owner.Room, "err", err)
+					c.Log.Warn("a room could not be moved yet", "room", owner.Room, "err", err)
 				}
 			}
 		})
 	}
 	wg.Wait()
 	return !failed.Load()
-}
-
-// newOwner returns the node to which a room has moved. A node that cannot store the cluster's changes
-// never sees the result of a move, so it assumes that the move has succeeded.
-func (r *run) newOwner(room string) (node string, moved bool) {
-	if owner, moved := r.Node.RemoteOwner(room); moved {
-		return owner, true
-	}
-	target, _ := r.unconfirmed.Load(room)
-	node, moved = target.(string)
-	return node, moved
 }
 
 // roomsToMove returns this node's rooms, and the ownerless rooms with sessions here.

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/session"
 )
 
 const (
@@ -27,13 +29,14 @@ type run struct {
 	done         chan struct{}
 	sessionEnded chan struct{} // capacity 1
 	status       atomic.Pointer[Status]
-	unconfirmed  sync.Map // the target node of each room whose move this node could not store
 
 	// Only the goroutine of loop uses the fields below.
 
 	// notified has the time at which each session was last asked to reconnect. The time
 	// is zero if the client does not read its events.
 	notified                   map[string]time.Time
+	ended                      map[*session.Session]bool // the sessions that the drain has told to end
+	lastViewer                 time.Time                 // when the closing period last had a viewer
 	stuck, alone, onlyEncoders condition
 	loggedWait                 bool // the wait for encoders has been logged
 }
@@ -59,6 +62,7 @@ func start(cfg *Config, settings func() Settings, request Request) *run {
 	r := &run{
 		Config: cfg, settings: settings, request: request, deadline: time.Now().Add(request.Deadline), cancel: cancel,
 		done: make(chan struct{}), sessionEnded: make(chan struct{}, 1), notified: make(map[string]time.Time),
+		ended: make(map[*session.Session]bool),
 	}
 	r.status.Store(&Status{Phase: Moving})
 	go r.loop(ctx)
@@ -90,7 +94,7 @@ func (r *run) loop(ctx context.Context) {
 			moving = true
 			wg.Go(func() { results <- r.moveRooms(moveCtx) })
 		}
-		if r.step(time.Now(), allMoved) {
+		if r.step(ctx, time.Now(), allMoved) {
 			return
 		}
 		// Sessions are notified only at ticks, which spreads them over time. Other
@@ -113,26 +117,26 @@ func (r *run) loop(ctx context.Context) {
 }
 
 // step advances the sessions and reports whether the drain has ended.
-func (r *run) step(now time.Time, allMoved bool) (ended bool) {
+func (r *run) step(ctx context.Context, now time.Time, allMoved bool) (ended bool) {
+	r.closeSessions(ctx, now)
 	left := r.moveSessions(now, allMoved) + r.TURN.Guests()
 	recordings := r.PendingRecordings()
-	if r.request.Stop && allMoved {
-		r.closeLastEncoders(now, left+recordings)
+	if r.request.Stop && (allMoved || r.isClosing(now)) {
+		left -= r.leftForStop(now, left+recordings)
 	}
+	isEmpty := left+recordings <= 0 && now.Sub(r.lastViewer) >= offerGrace
 	if now.Before(r.deadline.Add(dependentsTimeout - r.request.Deadline)) {
-		left += r.Placer.Dependents()
+		isEmpty = isEmpty && r.Placer.Dependents() == 0
 	}
 	switch {
 	// Rooms without sessions are not worth a wait for a node or a quorum.
-	case left+recordings == 0 && (allMoved || r.stuck.heldFor(stuckTimeout, !r.canMoveRooms(), now)):
+	case isEmpty && (allMoved || r.stuck.heldFor(stuckTimeout, !r.canMoveRooms(), now)):
 		r.status.Store(&Status{Phase: Done})
 		r.Log.Info("node drained")
 	// Unreachable nodes count as up until the registry says otherwise.
 	case r.request.Stop && r.alone.heldFor(stuckTimeout/2, len(r.Node.Peers()) == 0, now):
 		r.Log.Warn("node stops without draining: all other nodes are stopping too", "sessions", left, "recordings", recordings)
 	case !now.Before(r.deadline):
-		closeAll(r.Sessions.List())
-		r.closeForwarded()
 		r.status.Store(&Status{Phase: Done, Rooms: len(r.Owner.Rooms())})
 		r.Log.Warn("node not drained in time", "sessions", left, "recordings", recordings)
 	default:

@@ -66,9 +66,10 @@ type Owner struct {
 	owned   *ownedRooms
 	changed *workset.Set // rooms to reconcile
 
-	mu             sync.Mutex               // guards moving and changedMembers
+	mu             sync.Mutex               // guards the fields below
 	moving         map[string]chan struct{} // by room; closed when its move has ended
 	changedMembers []cluster.Member
+	restarts       map[string]time.Time // when each member was last seen to restart
 
 	// Only Run uses these.
 	incarnations map[string]uint64 // the last known one of each member
@@ -81,7 +82,9 @@ func NewOwner(cfg OwnerConfig) *Owner {
 		node: cfg.Node, rpc: cfg.RPC, placer: cfg.Placer, edges: cfg.Edges, sfu: cfg.SFU, sessions: cfg.Sessions,
 		roomLog: cfg.RoomLog, recordings: cfg.Recordings, isStreaming: cfg.IsStreaming, log: cfg.Log,
 		owned: newOwnedRooms(), changed: workset.New(), incarnations: map[string]uint64{}, moving: map[string]chan struct{}{},
+		restarts: map[string]time.Time{},
 	}
+	o.serveExpectations()
 	noderpc.Handle(cfg.RPC, pathAdopt, func(ctx context.Context, r adoptRequest) (err error) {
 		if !r.Moved { // otherwise the tentative recordings are those that came with the room
 			err = o.recordings.Expect(ctx, r.Room)
@@ -122,6 +125,9 @@ func (o *Owner) Apply(c cluster.Change) {
 
 // Run acts on changes of owners and members until ctx is done.
 func (o *Owner) Run(ctx context.Context) {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	watcher.Go(func() { o.watchDisplaced(ctx) })
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
@@ -185,12 +191,8 @@ func (o *Owner) reconcile(ctx context.Context, name string) {
 	default:
 		// Any local log is obsolete. Its subscribers reconnect and reach the owner's.
 		o.roomLog.Hub.MoveOut(name)
-		switch transferred, toCurrent := o.owned.transferred(owner); {
-		case toCurrent:
-		case transferred: // the recipient is gone, and the next owner does not pull from here yet
+		if _, isPulled := o.owned.transferred(owner); !isPulled {
 			o.offerPublishers(ctx, owner)
-		default:
-			o.closePublishers(owner)
 		}
 		o.edges.follow(name, owner.Node)
 		if !o.node.Alive(owner.Previous) {
@@ -217,31 +219,8 @@ func (o *Owner) retryLater(name string) {
 	time.AfterFunc(100*time.Millisecond, func() { o.changed.Add(name) })
 }
 
-// offerPublishers asks a room's owner to pull the local publishers.
-func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
-	if len(room.Publishers(o.sessions, owner.Room)) == 0 {
-		o.owned.forget(owner.Room)
-		return
-	}
-	if err := o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{Room: owner.Room, From: o.node.ID, Moved: true}); err != nil {
-		o.log.Warn("the room's owner does not pull the local publishers yet", "room", owner.Room, "node", owner.Node, "err", err)
-		o.retryLater(owner.Room)
-		return
-	}
-	o.owned.markTransferred(owner.Room, owner.Epoch)
-}
-
-// closePublishers ends the local publishers of a room that another node took over
-// during a partition. Otherwise one publication name could have two publishers.
-func (o *Owner) closePublishers(owner cluster.Owner) {
-	for _, s := range room.Publishers(o.sessions, owner.Room) {
-		o.log.Warn("publisher closed: another node owns its room", "room", owner.Room, "session", session.PublicID(s.ID()), "node", owner.Node)
-		s.Close(session.CauseSuperseded)
-	}
-}
-
-// reannounce restores this node's sessions in a room's log. It leaves out those that closePublishers
-// ends: their publications would replace the live ones of the same name, and then stop.
+// reannounce restores this node's sessions in a room's log. It leaves out publishers that offerPublishers
+// may yet end: their publications would replace the live ones of the same name, and then stop.
 func (o *Owner) reannounce(name string) {
 	info, _ := o.sfu.Info(name) // a room that has just ended has no publications
 	sessions := o.sessions.List()
@@ -254,13 +233,6 @@ func (o *Owner) reannounce(name string) {
 	o.roomLog.Reannounce(name, sessions, info.Publications)
 }
 
-// wasTakenOver reports whether another node owns a room that this node has not given away.
-func (o *Owner) wasTakenOver(name string) bool {
-	owner, owned := o.node.Registry.Owner(name)
-	transferred, _ := o.owned.transferred(owner)
-	return owned && owner.Node != o.node.ID && !transferred
-}
-
 // removeLostSessions removes the sessions of dead or restarted members from the local logs.
 func (o *Owner) removeLostSessions() {
 	o.mu.Lock()
@@ -271,6 +243,11 @@ func (o *Owner) removeLostSessions() {
 		previous, known := o.incarnations[m.Node]
 		o.incarnations[m.Node] = m.Incarnation
 		restarted := known && previous != m.Incarnation
+		if restarted {
+			o.mu.Lock()
+			o.restarts[m.Node] = time.Now()
+			o.mu.Unlock()
+		}
 		if m.Node != o.node.ID && (restarted || m.State == cluster.Dead) {
 			o.roomLog.Hub.Leave(func(id string) bool { return node.OfSession(id) == m.Node }, string(session.CauseNodeLost))
 		}

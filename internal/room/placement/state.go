@@ -26,8 +26,8 @@ type ownedRooms struct {
 	idleSince map[string]time.Time
 }
 
-// transfer records that this node gave a room away on purpose, so that the room's
-// local publishers may stay.
+// transfer records that this node gave a room away, so that its owner pulls the local
+// publishers.
 type transfer struct {
 	epoch uint64 // of the new owner
 	at    time.Time
@@ -78,6 +78,13 @@ func (o *ownedRooms) transferred(current cluster.Owner) (transferred, toCurrent 
 	defer o.mu.Unlock()
 	t, transferred := o.transfers[current.Room]
 	return transferred, transferred && (t.epoch == anyEpoch || t.epoch == current.Epoch)
+}
+
+// transferredRooms returns the names of the rooms that were given away, in no order.
+func (o *ownedRooms) transferredRooms() []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.transfers))
 }
 
 // confirm records that the registry shows this node as the owner. A transfer in

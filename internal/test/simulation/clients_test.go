@@ -28,12 +28,13 @@ const (
 
 var vp8 = webrtc.RTPCodecParameters{PayloadType: 96, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}}
 
-// client is a publisher or a viewer that uses the product's Go client, which reconnects.
+// client is a publisher or a viewer that reconnects: the product's Go client, or a standardClient.
 type client struct {
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	newest  atomic.Int64 // when the newest frame of a viewer was sent, in Unix nanoseconds
-	missed  atomic.Int64 // frames between the first and the newest that a viewer did not get
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	newest   atomic.Int64 // when the newest frame of a viewer was sent, in Unix nanoseconds
+	sessions atomic.Int64 // opened by a standardClient
+	missed   atomic.Int64 // frames between the first and the newest that a viewer did not get
 }
 
 // receive records a frame by the time at which it was sent.
@@ -84,6 +85,15 @@ func frame(n int) []byte {
 func stamp(b []byte) []byte { return fmt.Appendf(b, "%0*d", stampSize, time.Now().UnixNano()) }
 
 func (w *world) startPublisher(name, room, token string) *client {
+	return w.startPublisherAs(nil, name, room, token)
+}
+
+func (w *world) startStandardPublisher(name, room, token string) *client {
+	return w.startPublisherAs(&standardClient{delay: time.Second}, name, room, token)
+}
+
+// startPublisherAs uses the product's client if standard is nil.
+func (w *world) startPublisherAs(standard *standardClient, name, room, token string) *client {
 	c, ctx, pion := w.newClient()
 	track, err := webrtc.NewTrackLocalStaticSample(vp8.RTPCodecCapability, "video", name)
 	if err != nil {
@@ -97,7 +107,17 @@ func (w *world) startPublisher(name, room, token string) *client {
 		return pc, err
 	}
 	endpoint := &whip.Client{URL: publicURL + "/whip/" + room, Token: token, HTTP: w.machines.balancer(w.random.Uint64())}
-	c.running.Go(func() { w.note("  %s: ended (%v)", name, endpoint.Stay(ctx, connect, w.noteSteps(name))) })
+	stay := func() error { return endpoint.Stay(ctx, connect, w.noteSteps(name)) }
+	if standard != nil {
+		stay = func() error {
+			return standard.run(ctx, c, connect, func(pc *webrtc.PeerConnection) error {
+				_, err := endpoint.Publish(ctx, pc)
+				w.note("  %s: offers (%v)", name, err)
+				return err
+			})
+		}
+	}
+	c.running.Go(func() { w.note("  %s: ended (%v)", name, stay()) })
 	c.running.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
 			_ = track.WriteSample(media.Sample{Data: frame(n), Duration: frameInterval}) // fails while a session closes
@@ -108,6 +128,11 @@ func (w *world) startPublisher(name, room, token string) *client {
 }
 
 func (w *world) startViewer(name, room, token string) *client {
+	return w.startViewerAs(nil, name, room, token)
+}
+
+// startViewerAs uses the product's client if standard is nil.
+func (w *world) startViewerAs(standard *standardClient, name, room, token string) *client {
 	c, ctx, pion := w.newClient()
 	connect := func() (*webrtc.PeerConnection, error) {
 		pc, err := pion.NewPeerConnection(webrtc.Configuration{})
@@ -122,6 +147,21 @@ func (w *world) startViewer(name, room, token string) *client {
 		}
 	}
 	endpoint := &whep.Client{URL: publicURL + "/whep/" + room, Token: token, HTTP: w.machines.balancer(w.random.Uint64())}
-	c.running.Go(func() { w.note("  %s: ended (%v)", name, endpoint.Stay(ctx, connect, read, w.noteSteps(name))) })
+	stay := func() error { return endpoint.Stay(ctx, connect, read, w.noteSteps(name)) }
+	if standard != nil {
+		stay = func() error {
+			return standard.run(ctx, c, connect, func(pc *webrtc.PeerConnection) error {
+				pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
+					for p, _, err := track.ReadRTP(); err == nil; p, _, err = track.ReadRTP() {
+						read(track, p)
+					}
+				})
+				_, err := endpoint.Play(ctx, pc)
+				w.note("  %s: offers (%v)", name, err)
+				return err
+			})
+		}
+	}
+	c.running.Go(func() { w.note("  %s: ended (%v)", name, stay()) })
 	return c
 }

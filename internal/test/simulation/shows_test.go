@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 )
@@ -37,7 +38,7 @@ func (w *world) publish() {
 	if s := pick(w, w.shows...); s.publisher == nil {
 		name := w.newName("publisher")
 		w.note("%s publishes to %s", name, s.room)
-		s.publisher = pick(w, w.startPublisher, w.startEncoder)(name, s.room, w.api.mint(name, auth.Publish))
+		s.publisher = pick(w, w.startPublisher, w.startStandardPublisher, w.startEncoder)(name, s.room, w.api.mint(name, auth.Publish))
 	}
 }
 
@@ -62,7 +63,7 @@ func (w *world) play() {
 		}
 	}
 	w.note("%s plays %s", v.id, s.room)
-	v.client = w.startViewer(v.id, s.room, v.token)
+	v.client = w.startViewerAs(pick(w, nil, &standardClient{delay: 500 * time.Millisecond}), v.id, s.room, v.token)
 	s.viewers = append(s.viewers, v)
 }
 

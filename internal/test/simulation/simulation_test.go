@@ -56,6 +56,7 @@ var actions = []struct {
 	{1, (*world).unpublish},
 	{4, (*world).play},
 	{1, (*world).leave},
+	{1, (*world).addReader},
 	{2, (*world).record},
 	{1, (*world).recordShared},
 	{1, (*world).moveRoom},

@@ -4,11 +4,13 @@ package cluster_test
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
@@ -53,5 +55,32 @@ func TestOutdatedNodeStopsWithoutWaitingForEncoders(t *testing.T) {
 		startEncoder(t, n)
 		fill()
 		testwait.Eventually(t, "the node has stopped", stopInBackground(n))
+	})
+}
+
+func TestOutdatedNodeHandsOverItsRooms(t *testing.T) {
+	t.Parallel()
+	testenv.Need(t, testenv.Root)
+	sim.Run(t, func(t *testing.T) {
+		c, fill := startClusterWithSmallDisk(t)
+		obs := c.startOBS(2, "room")
+		v := playPlainly(t, c.url+"/whep/room", fixture.CodecNamed(t, "H264"))
+		awaitPlaying(t, v)
+		fill()
+		c.unbalance(2)
+		testwait.Eventually(t, "the room has moved", func() bool { return c.nodes[0].OwnerOf("room") != "n3" && c.nodes[1].OwnerOf("room") != "n3" })
+		gatewaytest.Publish(t, c.url, "room/other", 30, fixture.CodecNamed(t, "VP8"))
+
+		// The node cannot store that the room moves again.
+		owner := slices.IndexFunc(c.nodes, func(n fixture.Node) bool { return n.Name() == c.nodes[0].OwnerOf("room") })
+		next := c.nodes[1-owner]
+		fixture.RequestOK(t, c.nodes[0].Node, "POST", "/v1/rooms/room/move", `{"to":"`+next.Name()+`"}`)
+		testwait.Eventually(t, "the node follows the room", func() bool { return c.nodes[2].OwnerOf("room") == next.Name() })
+		time.Sleep(time.Minute)
+		awaitPlaying(t, play(t, c.url+"/whep/room/main", fixture.CodecNamed(t, "H264")))
+		wantAllFrames(t, moveFreeze, v)
+		if got := obs.Report().Sessions; got != 1 {
+			t.Errorf("got %d sessions of OBS, want 1", got)
+		}
 	})
 }

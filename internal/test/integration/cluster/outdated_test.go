@@ -102,13 +102,20 @@ func TestSnapshotAndDeletionNeedAQuorum(t *testing.T) {
 // and returns when it has missed changes.
 func startWithSmallDisk(t *testing.T, options ...func(*gateway.Config)) (_ fixture.Node, fill func()) {
 	t.Helper()
+	c, fill := startClusterWithSmallDisk(t, options...)
+	return c.nodes[2], fill
+}
+
+// startClusterWithSmallDisk is startWithSmallDisk, but returns the cluster. Its third node has the small disk.
+func startClusterWithSmallDisk(t *testing.T, options ...func(*gateway.Config)) (_ *balancedCluster, fill func()) {
+	t.Helper()
 	dir := testenv.SmallDisk(t, "24m")
 	c := startBalancedCluster(t, 3, append(options, func(cfg *gateway.Config) {
 		if cfg.Node == "n3" {
 			cfg.Data = filepath.Join(dir, "data")
 		}
 	})...)
-	return c.nodes[2], func() {
+	return c, func() {
 		filler := filepath.Join(dir, "filler")
 		if os.WriteFile(filler, make([]byte, 24<<20), 0o600) == nil {
 			t.Fatal("the disk is not full")

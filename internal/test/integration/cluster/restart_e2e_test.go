@@ -17,7 +17,7 @@ import (
 func TestRestartWithPlainClients(t *testing.T) {
 	t.Parallel()
 	const (
-		plainGap = 7 * time.Second // longest outage for a viewer that relies only on ICE
+		plainGap = time.Second     // longest outage for a viewer that reads no events
 		obsGap   = 3 * time.Second // longest outage for OBS with a Retry Delay of 1 s
 	)
 	sim.Run(t, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestRestartWithPlainClients(t *testing.T) {
 		plain, ofOBS := playPlainly(t, c.url+"/whep/plain", h264), play(t, c.url+"/whep/obs", h264)
 		awaitPlaying(t, plain, ofOBS)
 		c.restart(0)
-		time.Sleep(plainGap)
+		time.Sleep(obsGap)
 		for v, limit := range map[*viewer]time.Duration{plain: plainGap, ofOBS: obsGap} {
 			_, pause := v.playback()
 			t.Logf("a pause of %v, of at most %v", pause, limit)

@@ -12,19 +12,13 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const (
-	keyframeInterval = 30 // frames
-	// browserDisconnectDelay is how long Chromium takes to report a lost connection after
-	// the peer's close_notify.
-	browserDisconnectDelay = 5200 * time.Millisecond
-)
+const keyframeInterval = 30 // frames
 
 // viewer records when each numbered frame first arrives complete.
 type viewer struct {
@@ -69,12 +63,12 @@ func play(t *testing.T, url string, codec gatewaytest.Codec) *viewer {
 	})
 }
 
-// playPlainly starts a viewer that reads no events, and reconnects when a browser would.
+// playPlainly starts a viewer that reads no events, and reconnects when its session ends.
 func playPlainly(t *testing.T, url string, codec gatewaytest.Codec) *viewer {
 	t.Helper()
 	return startViewer(t, codec, func(ctx context.Context, v *viewer) (err error) {
 		for err == nil {
-			err = errors.Join(v.playSession(ctx, url), retry.Sleep(ctx, browserDisconnectDelay))
+			err = errors.Join(v.playSession(ctx, url), ctx.Err())
 		}
 		return err
 	})

@@ -1,0 +1,101 @@
+package placement
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// A publisher stays connected when its room gets another owner, whether by a move or because this node
+// was declared dead. Closing it would make a suspected failure a real one.
+
+// displacedInterval is how often this node asks whether its publishers in other nodes' rooms are still in use.
+const displacedInterval = 5 * time.Second
+
+// offerPublishers asks a room's owner to pull the local publishers. If the owner took the room while this
+// node was absent, it first closes those whose names have another publisher there.
+func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
+	name, wasTakenOver := owner.Room, o.wasTakenOver(owner.Room)
+	var err error
+	if wasTakenOver {
+		err = o.closeDisplaced(ctx, name, owner.Node, session.CauseSuperseded)
+	}
+	hasPublishers := len(room.Publishers(o.sessions, name)) > 0
+	if err == nil && hasPublishers {
+		err = o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{Room: name, From: o.node.ID, Moved: true})
+	}
+	if err != nil {
+		o.log.Warn("the room's owner does not pull the local publishers yet", "room", name, "node", owner.Node, "err", err)
+		o.retryLater(name)
+		return
+	}
+	if wasTakenOver {
+		o.recordings.Leave(name) // the owner has started its own
+	}
+	if !hasPublishers {
+		o.owned.forget(name)
+		return
+	}
+	o.owned.markTransferred(name, owner.Epoch)
+	if wasTakenOver {
+		o.log.Info("publishers handed to the node that took their room", "room", name, "node", owner.Node)
+		o.reannounce(name)
+	}
+}
+
+// closeDisplaced ends the local publishers whose names have another live publisher on the room's
+// owner, and waits for their end. Otherwise one name would have two publishers.
+func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause session.Cause) error {
+	publishers := room.Publishers(o.sessions, name)
+	if len(publishers) == 0 {
+		return nil
+	}
+	local, _ := o.sfu.Info(name) // a room that has just ended has no publications
+	remote, err := room.InfoOn(ctx, o.rpc, owner, name)
+	if err != nil {
+		return err
+	}
+	for _, s := range publishers {
+		id := session.PublicID(s.ID())
+		i := slices.IndexFunc(local.Publications, func(p sfu.PublicationInfo) bool { return p.Session == id })
+		isTaken := i >= 0 && slices.ContainsFunc(remote.Publications, func(p sfu.PublicationInfo) bool {
+			return p.Name == local.Publications[i].Name && p.Live && !o.node.IsLocalSession(p.Session)
+		})
+		if !isTaken {
+			continue
+		}
+		o.log.Warn("publisher closed: its name has another publisher on the room's owner", "room", name, "session", id, "node", owner)
+		s.Close(cause)
+		select {
+		case <-s.Done():
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// watchDisplaced closes the local publishers that the owners of their rooms have replaced, until ctx is done.
+func (o *Owner) watchDisplaced(ctx context.Context) {
+	for o.node.Clustered() && retry.Sleep(ctx, displacedInterval) == nil {
+		for _, name := range o.owned.transferredRooms() {
+			if owner, remote := o.node.RemoteOwner(name); remote {
+				_ = o.closeDisplaced(ctx, name, owner, session.CauseReplaced) // the next round asks again
+			}
+		}
+	}
+}
+
+// wasTakenOver reports whether another node owns a room that this node has not given away.
+func (o *Owner) wasTakenOver(name string) bool {
+	owner, owned := o.node.Registry.Owner(name)
+	transferred, _ := o.owned.transferred(owner)
+	return owned && owner.Node != o.node.ID && !transferred
+}

@@ -1,0 +1,73 @@
+//go:build e2e
+
+package simulation
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+
+	"github.com/pion/webrtc/v4"
+)
+
+// resumeLimit is how long after a stall of a room's owner its viewers have frames again.
+const resumeLimit = 2 * time.Second
+
+// A reader of the room's events gives the room to another node during the stall.
+func TestStallKeepsTheEncoder(t *testing.T) {
+	t.Parallel()
+	for kind, stall := range map[string]func(*world, *machine) func(){"freeze": (*world).freeze, "partition": (*world).partition} {
+		for _, d := range []time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second} {
+			for role, leads := range map[string]bool{"follower": false, "leader": true} {
+				t.Run(fmt.Sprint(kind, " of the ", role, " for ", d), func(t *testing.T) {
+					t.Parallel()
+					sim.Run(t, func(t *testing.T) { newWorld(t, 0, "always").stallOwner(leads, stall, d) })
+				})
+			}
+		}
+	}
+}
+
+func (w *world) stallOwner(leads bool, stall func(*world, *machine) (end func()), d time.Duration) {
+	w.offer = fixture.Offer(w.T, webrtc.RTPTransceiverDirectionSendonly)
+	victim, others := w.chooseVictim(leads)
+	s, patient := &show{room: w.claimOn(victim)}, &standardClient{isPatient: true, delay: time.Second}
+	s.publisher = w.startPublisherAs(patient, "encoder", s.room, w.api.mint("encoder", auth.Publish))
+	w.shows = append(w.shows, s)
+	for _, m := range w.machines.all { // one viewer on each node
+		for _, other := range w.machines.all {
+			other.balanced.Store(other == m)
+		}
+		v := w.startViewerAs(patient, "viewer of "+m.name, s.room, w.api.mint(m.name, auth.Subscribe))
+		s.viewers = append(s.viewers, credential{id: m.name, client: v})
+		w.await("the viewer has frames", func() bool { return v.hasFrameSince(w.start) })
+	}
+	w.readEvents(others[0], s.room)
+	w.pause(time.Second)
+
+	end := stall(w, victim)
+	w.pause(d)
+	end()
+	ended := time.Now()
+	for _, v := range s.viewers {
+		w.await("the viewer has frames again", func() bool { return v.client.hasFrameSince(ended) })
+	}
+	took := time.Since(ended)
+	w.Logf("all viewers have frames after %v", took)
+	if took > resumeLimit {
+		w.Errorf("all viewers have frames after %v, want at most %v", took, resumeLimit)
+	}
+	w.pause(12 * time.Second)
+	w.within(registryLimit, "viewers get media", w.checkMedia)
+	w.within(registryLimit, "the logs list the publications", w.checkRoomLogs)
+	if d > 2*time.Second && victim.OwnerOf(s.room) == victim.name {
+		w.Error("the room has kept its owner, so the test proves nothing")
+	}
+	if got := s.publisher.sessions.Load(); got != 1 {
+		w.Errorf("got %d sessions of the encoder, want 1", got)
+	}
+}
