@@ -109,6 +109,7 @@ services:
     restart: unless-stopped
     depends_on: [node1, node2, node3]
     ports: ["${SLUICE_LISTEN:-127.0.0.1}:8080:8080"]
+    environment: { IN_DOCKER: "1" }
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/readyz"]

@@ -67,7 +67,7 @@ func TestComposePublicCluster(t *testing.T) {
 
 	// Docker's DNS server is absent, so names resolve through the hosts file.
 	config := filepath.Join(dir, "haproxy.cfg")
-	writeComposeFile(t, config, strings.Replace(readComposeFile(t, "haproxy.cfg"), " resolvers docker ", " ", 1))
+	writeComposeFile(t, config, readComposeFile(t, "haproxy.cfg"))
 	gatewaytest.StartProcess(t, "haproxy", command("balancer", gatewaytest.Tool(t, "haproxy"), "-f", config), nil)
 	inside := "http://" + c.address(3) + ":8080"
 	testwait.Eventually(t, "the balancer refuses a request without a token", func() bool { return statusOf(client, inside+"/v1/rooms") == http.StatusUnauthorized })

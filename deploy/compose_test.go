@@ -253,9 +253,12 @@ func TestComposePassesSettings(t *testing.T) {
 
 // TestBalancer validates haproxy.cfg with haproxy and checks its list of servers.
 func TestBalancer(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "haproxy"), "-c", "-f", "haproxy.cfg").CombinedOutput()
-	if err != nil || strings.Contains(string(out), "WARNING") {
-		t.Errorf("haproxy: %v\n%s", err, out)
+	for _, env := range [][]string{nil, {"IN_DOCKER=1"}} {
+		cmd := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "haproxy"), "-c", "-f", "haproxy.cfg")
+		cmd.Env = append(os.Environ(), env...)
+		if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "WARNING") {
+			t.Errorf("haproxy with %v: %v\n%s", env, err, out)
+		}
 	}
 	text, err := os.ReadFile("haproxy.cfg")
 	if err != nil {
@@ -265,8 +268,8 @@ func TestBalancer(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^ +server (\S+) (\S+):8080$`).FindAllStringSubmatch(string(text), -1) {
 		servers = append(servers, m[2])
 	}
-	if !slices.Equal(servers, composeNodes) {
-		t.Errorf("got the servers %q, want %q", servers, composeNodes)
+	if !slices.Equal(servers, slices.Repeat(composeNodes, 2)) {
+		t.Errorf("got the servers %q, want %q in both backends", servers, composeNodes)
 	}
 }
 

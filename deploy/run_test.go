@@ -57,7 +57,7 @@ func TestComposeRuns(t *testing.T) {
 	}
 }
 
-// startBalancer runs haproxy. Docker's DNS server is absent, so names resolve only
+// startBalancer runs haproxy without IN_DOCKER. Docker's DNS server is absent, so names resolve only
 // through the hosts file.
 func (c *containers) startBalancer(file string) {
 	c.t.Helper()
@@ -65,11 +65,7 @@ func (c *containers) startBalancer(file string) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	config, _, found := strings.Cut(strings.Replace(string(text), " resolvers docker ", " ", 1), "\nresolvers docker\n")
-	if !found {
-		c.t.Fatal("haproxy.cfg does not use Docker's DNS server")
-	}
-	if err := os.WriteFile(file, []byte(config+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, text, 0o600); err != nil {
 		c.t.Fatal(err)
 	}
 	gatewaytest.StartProcess(c.t, "haproxy", c.command("balancer", nil, gatewaytest.Tool(c.t, "haproxy"), "-f", file), nil)

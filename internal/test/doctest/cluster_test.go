@@ -3,8 +3,11 @@
 package doctest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
 func TestManualCluster(t *testing.T) {
@@ -28,6 +31,29 @@ func TestManualCluster(t *testing.T) {
 	}
 	awaitVoters()
 	nodes[1].sh(p.take("sh", "cluster status"), `node1 +up`, `node2 +up`, `node3 +up`, `leader`)
+
+	p.sh("cp " + gatewaytest.Root(t) + "/deploy/haproxy.cfg .")
+	balancer := p.start("haproxy")
+	const public = "http://media.example.org:8080"
+	p.awaitBody(public+"/readyz", "", "ready")
+	p.publish(public, "demo", key)
+
+	// The balancer avoids a node that is cut off from the others, but not the last ones that it has.
+	const cutOff = "nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }; add rule ip cut in ip saddr 203.0.113.11-203.0.113.13 drop'"
+	nodes[2].sh(cutOff)
+	balancer.await(`with_quorum/node3 is DOWN`, blockTimeout)
+	for i := range 6 {
+		p.call(201, "POST", public+"/v1/rooms", key, fmt.Sprintf(`{"name":"room%d"}`, i))
+		p.call(204, "DELETE", fmt.Sprint(public, "/v1/rooms/room", i), key, "")
+	}
+	nodes[1].sh(cutOff)
+	balancer.await(`backend 'with_quorum' has no server available`, blockTimeout)
+	p.call(200, "GET", public+"/readyz", "", "")
+	for _, m := range nodes[1:] {
+		m.sh("nft delete table ip cut")
+	}
+	awaitVoters()
+	balancer.stop()
 
 	nodes[1].sh(p.take("sh", "cluster drain"))
 	nodes[0].call(503, "GET", local+"/readyz", "", "")
