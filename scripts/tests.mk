@@ -109,7 +109,7 @@ bench-cost: ## costs and delays with real clients
 test-race test-unit test-sim test-e2e long-e2e long-control long-race release-full soak test-platforms bench-cost: deps testsum
 	@$(TESTSUM) $(call stages,$@)
 
-test-long long-e2e: deps-players $(if $(filter ./... ./deploy ./deploy/...,$(PKG)),deps-chart) deps-dist
+test-long long-e2e: deps-players deps-datachannel $(if $(filter ./... ./deploy ./deploy/...,$(PKG)),deps-chart) deps-dist
 test-long long-e2e long-race: deps-shells
 test-long test-release long-e2e long-control soak bench-cost: deps-firefox
 test-release test-platforms: deps-platforms
