@@ -81,7 +81,7 @@ func (w *restoreWorld) run() {
 // grow forms the cluster, at once or from a node that has been copied while it was alone.
 func (w *restoreWorld) grow() {
 	if first := w.nodes[0]; w.random.IntN(3) == 0 {
-		first.testNode.start(w.t, joining(nil, 0), first.withLink)
+		first.start(w.t, joining(nil, 0), first.withLink)
 		first.running = true
 		first.awaitReady(w.t)
 		w.write()
@@ -160,7 +160,7 @@ func (w *restoreWorld) start(s *restoredNode) {
 	if !s.running {
 		w.t.Logf("%s starts", s.name)
 		s.link.isCut.Store(false)
-		s.testNode.start(w.t, joining(w.testNodes(), len(w.nodes)), s.withLink)
+		s.start(w.t, joining(w.testNodes(), len(w.nodes)), s.withLink)
 		s.running = true
 	}
 }
@@ -174,7 +174,7 @@ func (w *restoreWorld) stop(s *restoredNode) {
 	if !s.keepsState() {
 		s.newest = "" // it has never voted, and stores no registry
 	}
-	s.testNode.stop(w.t)
+	s.stop(w.t)
 	s.running = false
 }
 

@@ -20,7 +20,6 @@ type clusterView struct {
 	lead        *leaderTracker
 	addressBook addressBook
 	suspended   atomic.Bool // another process may hold this node's name or voter ID; see register.go
-
 }
 
 // watchLeader copies raft's leader changes to v.lead until ctx is done.

@@ -84,10 +84,10 @@ func (a *Advice) NextStep(r Role) string {
 
 // Texts that several entries of advice share.
 const (
-	openUDP        = "Check that every firewall on the path allows UDP to the media port, and that --advertise names an address that the client can reach, with its port if a router or container changes that."
+	openUDP        = "Check that every firewall on the path allows UDP to the media port, for IPv4 and IPv6, and that --advertise names an address that the client can reach, with its port if a router or container changes that."
 	openOutbound   = "Allow outgoing UDP from the media port to any address in the firewall of the node and its host. If the node has several addresses, set the right one in --media."
 	publicAddress  = "Start the node with --advertise set to its public address, and forward the media port to it."
-	bothFamilies   = "Add an address of the client's IP version to --advertise, and let the node listen on both with --media [::]:8189."
+	bothFamilies   = "Add an address of the client's IP version to --advertise, and let the node listen on both with --media [::]:8189. If the client has both versions, check that every firewall on the path allows UDP to the media port."
 	renewRelay     = "The TURN credentials have probably expired, or too many relays are open. Connect again to get new credentials. Credentials copied into a configuration expire too."
 	allowDTLS      = "Look for a firewall that passes small packets but drops DTLS or packets above 1200 bytes, or try another network."
 	keepSDP        = "Make sure that nothing modifies the SDP in transit. If nothing does, the connection to the gateway may be intercepted."
@@ -110,7 +110,7 @@ var advice = []Advice{
 		publicAddress, publicAddress, false,
 	},
 	{
-		CauseAddressFamily, "The client uses IPv4 or IPv6, and the node offers only addresses of the other version.",
+		CauseAddressFamily, "No connectivity check arrived. The client's request came by IPv4 or IPv6, and the node offers only addresses of the other version.",
 		bothFamilies, bothFamilies, false,
 	},
 	{

@@ -305,7 +305,7 @@ func (v *remoteCheck) evaluateCandidates(p *probe) Result {
 		return warning("add an address of the service's IP version to --advertise, and listen on both with --media [::]:8189",
 			"the service is at %s, but media goes only to %s: clients without that IP version cannot connect", joinAddrs(v.addresses), joinAddrs(list))
 	case anyPublic(v.addresses) && !isPublic(list[0]):
-		return warning("list any proxy in --trusted-proxies, so that the node sees where clients are, or put the public address first in --advertise", "the first candidate is %s, which only the server's own network can reach: ffmpeg tries no other", list[0])
+		return warning("put the public address first in --advertise. A proxy must keep Host or send X-Forwarded-For", "the first candidate is %s, which only the server's own network can reach: ffmpeg tries no other", list[0])
 	case allLoopback(list):
 		return pass("media goes to %s. "+firefoxHint, joinAddrs(list), slices.Concat(p.udp, p.tcp)[0].Port())
 	default:
@@ -345,7 +345,7 @@ func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message)
 		default:
 			remedy := openUDPRemedy(at.Port())
 			if !slices.Contains(v.addresses, at.Addr()) {
-				remedy = fmt.Sprintf("check that %s is the server's address (--advertise sets it); if it is, %s", at.Addr(), remedy)
+				remedy = fmt.Sprintf("check that %s is the server's address (--advertise sets it, and a change needs a restart); if it is, %s", at.Addr(), remedy)
 			}
 			return fault(remedy, "%s", describeTimeout(err))
 		}
@@ -360,8 +360,8 @@ func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message)
 			}
 		}
 		if i > 0 {
-			results[0] = warning(fmt.Sprintf("give encoders on this network a URL with the address %s, or put it first in --advertise", p.udp[i].Addr()),
-				"the first candidate does not respond, although %s does: ffmpeg tries no other", p.udp[i]).withTarget(p.udp[0].String())
+			remedy := fmt.Sprintf("open UDP port %d at %s, or give encoders on this network a URL with the address %s", p.udp[0].Port(), p.udp[0].Addr(), p.udp[i].Addr())
+			results[0] = warning(remedy, "the first candidate does not respond, although %s does: ffmpeg tries no other", p.udp[i]).withTarget(p.udp[0].String())
 		}
 		return results, p.udp[i]
 	}

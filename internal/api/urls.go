@@ -3,7 +3,9 @@ package api
 import (
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/sluicemedia/sluice/internal/base/reach"
@@ -16,6 +18,7 @@ type URLs struct {
 	// FollowHost replaces Base by the origin that the client asked for. That origin is never stored,
 	// signed or cached, so a forged Host affects only its sender.
 	FollowHost bool
+	Advertised []netip.AddrPort // the node's media addresses
 	// RelativeLocation reduces the Location of a new session to a path, unless its offer was redirected.
 	RelativeLocation bool
 }
@@ -32,8 +35,15 @@ func (u *URLs) baseFor(r *http.Request) string {
 	return asked
 }
 
-// Rebase adapts a URL of this node, of any protocol, for the body of the response to r. A client on the
-// node's own port of loopback keeps the node's URL, because it will pass that on to others.
+// isInternal reports whether a host works only inside the deployment: on loopback, or on a private
+// network that the node does not advertise.
+func (u *URLs) isInternal(host string) bool {
+	isAdvertised := slices.ContainsFunc(u.Advertised, func(a netip.AddrPort) bool { return a.Addr().String() == host })
+	return httpx.IsLoopback(host) || reach.IsLocalHost(host) && !isAdvertised
+}
+
+// Rebase adapts a URL of this node, of any protocol, for the body of the response to r. A client that uses
+// an internal host and the node's own port keeps the node's URL, because it will pass that on to others.
 func (r *Request) Rebase(text string) string {
 	if r.urls == nil || !r.urls.FollowHost {
 		return text
@@ -41,7 +51,7 @@ func (r *Request) Rebase(text string) string {
 	base := r.urls.baseFor(r.Request)
 	own, ownErr := url.Parse(r.urls.Base)
 	asked, askedErr := url.Parse(base)
-	if ownErr != nil || askedErr != nil || httpx.IsLoopback(asked.Hostname()) && asked.Port() == own.Port() {
+	if ownErr != nil || askedErr != nil || r.urls.isInternal(asked.Hostname()) && asked.Port() == own.Port() {
 		return text
 	}
 	if rest, ok := strings.CutPrefix(text+"/", r.urls.Base+"/"); ok {

@@ -15,7 +15,7 @@ import (
 
 // Route describes how a client has reached this node. Its fields are zero if they are unknown.
 type Route struct {
-	// Near is an address on the client's side of any NAT: the one that it asked for, or else its own.
+	// Near is an address on the client's side of any NAT or proxy: the one that it asked for, or else its own.
 	Near netip.Addr
 	// Origin is the scheme, host and port that it asked for, such as http://192.0.2.1:8080.
 	Origin string
@@ -38,8 +38,8 @@ func Of(r *http.Request) Route {
 	if source.IsLoopback() { // it may be a proxy for any client
 		source = netip.Addr{}
 	}
-	if IsForwarded(r) {
-		if !isForwardedFor(r, source) {
+	if IsForwarded(r) || r.Proto == "HTTP/1.0" { // a bare proxy_pass of nginx sends that version
+		if !isForwardedFor(r, source) || !isClient(source, r.Host) {
 			return Route{}
 		}
 		return Route{Near: source}
@@ -48,12 +48,39 @@ func Of(r *http.Request) Route {
 	if r.TLS != nil {
 		scheme = "https://"
 	}
-	route := Route{Near: source, Origin: CleanOrigin(scheme + r.Host)}
-	// A client on the internet cannot have asked for a private address, but its proxy can.
-	if asked := addrOfHost(r.Host); asked.IsGlobalUnicast() && (IsPublic(asked) || !IsPublic(source)) {
-		route.Near = asked
+	return Route{Near: nearOf(r.Host, source), Origin: CleanOrigin(scheme + r.Host)}
+}
+
+// nearOf returns Route.Near for a request that shows no sign of a proxy.
+func nearOf(host string, source netip.Addr) netip.Addr {
+	asked := addrOfHost(host)
+	switch {
+	case IsPublic(asked):
+		return asked
+	case IsPublic(source): // it cannot have asked for a private address, but its proxy can
+		return source
+	case asked.IsGlobalUnicast():
+		return asked
+	case isClient(source, host):
+		return source
+	default:
+		return netip.Addr{}
 	}
-	return route
+}
+
+// isClient reports whether source tells where the client is. With a host that works on the internet,
+// a private address may be that of a TCP proxy or a source NAT.
+func isClient(source netip.Addr, host string) bool { return IsPublic(source) || IsLocalHost(host) }
+
+var localDomains = []string{".local", ".lan", ".internal", ".home.arpa"}
+
+// IsLocalHost reports whether a host, with an optional port, is an address or name that does not work on the internet.
+func IsLocalHost(host string) bool {
+	if a := addrOfHost(host); a.IsValid() {
+		return !IsPublic(a)
+	}
+	name, _, _ := strings.Cut(strings.ToLower(host), ":")
+	return !strings.Contains(name, ".") || slices.ContainsFunc(localDomains, func(domain string) bool { return strings.HasSuffix(name, domain) })
 }
 
 var forwardingHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"}

@@ -15,7 +15,9 @@ func TestFirstAddress(t *testing.T) {
 		{"the LAN address was asked for", home, "192.168.1.10:8080", "10.0.0.5", "", "192.168.1.10"},
 		{"the public address was asked for", "192.168.1.10 203.0.113.7", "203.0.113.7", "198.51.100.1", "", "203.0.113.7"},
 		{"hairpin NAT", "192.168.1.10 203.0.113.7", "203.0.113.7", "192.168.1.1", "", "203.0.113.7"},
-		{"a name, from the LAN", home, "media.example.org", "192.168.2.20", "", "192.168.1.10"},
+		{"a local name", home, "nas.local:8080", "192.168.2.20", "", "192.168.1.10"},
+		{"a TCP proxy or source NAT in the LAN", home, "media.example.org", "192.168.1.1", "", "203.0.113.7"},
+		{"the same, with the LAN address listed first", "192.168.1.10 203.0.113.7", "media.example.org", "192.168.1.1", "", "192.168.1.10"},
 		{"a name, from outside", "192.168.1.10 203.0.113.7", "media.example.org", "198.51.100.1", "", "203.0.113.7"},
 		{"the nearest of two LANs", "192.168.1.10 192.168.7.10", "nas", "192.168.7.3", "", "192.168.7.10"},
 		{"a VPN", home + " 100.100.1.2", "nas", "100.70.0.9", "", "100.100.1.2"},
@@ -23,7 +25,8 @@ func TestFirstAddress(t *testing.T) {
 		{"a proxy on loopback", home, "127.0.0.1:8080", "127.0.0.1", "", "203.0.113.7"},
 		{"an untrusted proxy", home, "192.168.1.10:8080", "192.168.1.2", "198.51.100.1", "203.0.113.7"},
 		{"a trusted proxy, from outside", home, "192.168.1.10:8080", "198.51.100.1", "198.51.100.1", "203.0.113.7"},
-		{"a trusted proxy, from the LAN", home, "media.example.org", "192.168.1.77", "192.168.1.77", "192.168.1.10"},
+		{"a trusted proxy, from the LAN", home, "media.lan", "192.168.1.77", "192.168.1.77", "192.168.1.10"},
+		{"a trusted proxy behind a source NAT", home, "media.example.org", "192.168.1.1", "192.168.1.1", "203.0.113.7"},
 		{"IPv4", dual, "media.example.org", "198.51.100.1", "", "203.0.113.7"},
 		{"IPv6", dual, "media.example.org", "[2001:db8:1::1]", "", "2001:db8::7"},
 		{"private IPv6", dual, "nas", "[fd00::99]", "", "fd00::10"},
@@ -38,6 +41,12 @@ func TestFirstAddress(t *testing.T) {
 		if got := reach.Order(addrs, reach.Of(r).Near); got[0].Addr().String() != tt.want || len(got) != len(addrs) {
 			t.Errorf("%s: got %v, want all addresses, and %s first", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestBareProxyPassHidesTheClient(t *testing.T) {
+	if got := reach.Of(&http.Request{Proto: "HTTP/1.0", Host: "10.8.0.2:8080", RemoteAddr: "10.8.0.1:50000"}); got != (reach.Route{}) {
+		t.Errorf("got %+v, want nothing", got)
 	}
 }
 

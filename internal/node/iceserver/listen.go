@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
@@ -119,7 +120,7 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 			return err
 		}
 		server.Packets, server.Listeners = append(server.Packets, packets), append(server.Listeners, tcp)
-		hosts := server.Relayed
+		hosts := withPublicAddr(server.Relayed, cfg.Sessions)
 		if ip := bound.Addr().Unmap(); !cfg.Advertised && !ip.IsUnspecified() {
 			hosts = []netip.Addr{ip}
 		}
@@ -130,6 +131,19 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 		}
 		return nil
 	}
+}
+
+// withPublicAddr adds the node's first public IPv4 address to hosts, which may have only a private one.
+func withPublicAddr(hosts []netip.Addr, sessions *session.Table) []netip.Addr {
+	for _, c := range sessions.Candidates() {
+		if a := c.Addr(); a.Is4() && reach.IsPublic(a) {
+			if slices.Contains(hosts, a) {
+				break
+			}
+			return append(slices.Clip(hosts), a)
+		}
+	}
+	return hosts
 }
 
 // publicPort returns the port at which clients reach TURN at host. If TURN shares the media port, that

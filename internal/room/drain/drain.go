@@ -211,7 +211,7 @@ func (d *Drainer) Stop(ctx context.Context, graceful bool, delay, deadline time.
 	d.cfg.Node.SetAccepting(false)
 	d.cfg.TURN.Drain(true)
 	if graceful && d.cfg.Node.Clustered() && len(d.cfg.Node.Peers()) > 0 {
-		<-d.Start(Request{Deadline: deadline, Stop: true})
+		<-d.Start(Request{Deadline: deadline, Stop: true}) //nolint:contextcheck // a drain has its own deadline
 	}
 	if graceful {
 		time.Sleep(time.Until(earliest))

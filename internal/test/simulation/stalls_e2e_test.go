@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/webrtc/v4"
+
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-
-	"github.com/pion/webrtc/v4"
 )
 
 // resumeLimit is how long after a stall of a room's owner its viewers have frames again.

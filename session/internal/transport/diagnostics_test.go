@@ -143,6 +143,7 @@ func TestWaitingCause(t *testing.T) {
 		{"no check, unknown peer address", late, -1, 0, false, "", private, CauseNoICE},
 		{"a private address offered to the internet", late, -1, 0, false, public, private, CausePrivateAddress},
 		{"carrier-grade NAT address", late, -1, 0, false, public, "100.64.1.1", CausePrivateAddress},
+		{"only another IP version", late, -1, 0, false, "2001:db8::1", public, CauseAddressFamily},
 		{"wrong checks", late, -1, 3, false, public, private, CauseICERefused},
 		{"reached late", late + time.Second, late, 1, false, public, public, ""},
 		{"no answer arrives", late + time.Second, time.Second, 9, false, public, public, CauseOneWay},

@@ -68,6 +68,30 @@ func TestAddressesSuitTheClient(t *testing.T) {
 	})
 }
 
+func TestApplicationServerGetsURLsToPassOn(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, withoutNodeURL, func(c *gateway.Config) { c.HTTP, c.Media, c.Advertise = ":8080", ":8189", []string{"203.0.113.7"} })
+		n.Do(t, "POST", "/v1/rooms", []string{"Content-Type", "application/json"}, `{"name":"room"}`)
+		for _, host := range []string{"172.18.0.2:8080", "sluice:8080", "localhost:8080"} {
+			if got := askAs(t, n, host, "GET", "/v1/rooms/room", "", "").Body; !strings.Contains(got, `"http://203.0.113.7:8080/whep/room"`) {
+				t.Errorf("%s: got %s, want the public address", host, got)
+			}
+		}
+	})
+}
+
+func TestTURNIsAnnouncedAtThePublicAddress(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, func(c *gateway.Config) { c.TURN, c.Advertise = ":3478", []string{"192.168.1.10", "203.0.113.7"} })
+		links := strings.Join(offerAs(t, n, "203.0.113.7", "/whip/room").Header.Values("Link"), " ")
+		if !strings.Contains(links, "<turn:192.168.1.10:3478") || !strings.Contains(links, "<turn:203.0.113.7:3478") {
+			t.Errorf("got %s, want TURN at both addresses", links)
+		}
+	})
+}
+
 func TestForgedHostReachesNoOtherClient(t *testing.T) {
 	t.Parallel()
 	const forged = "forged.example"
