@@ -96,6 +96,7 @@ func TestSlowFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &Node{machine: newMachine(t, nil), log: slog.New(slog.DiscardHandler)}
 		c := &feedClient{machine: n.machine, view: &clusterView{lead: newLeaderTracker(), raft: &raft.Raft{}}}
+		c.required = func() entryDigest { return entryDigest{} }
 		c.transport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusOK, Body: slowBody{bytes.NewReader(feedOf(t)), r.Context()}}, nil
 		})

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/pion/dtls/v3"
@@ -10,7 +11,7 @@ import (
 )
 
 // Dismiss makes the viewer's end visible to a player that ignores close_notify. The next check on the
-// selected pair gets 403 and ends the session with CauseConsentLost, and Close sends a fatal alert.
+// selected pair ends the session with CauseConsentLost, and Close sends a fatal alert and 403.
 // Dismiss reports false if the viewer is not connected, so that there is no check to wait for.
 func (v *Viewer) Dismiss() bool {
 	v.mu.Lock()
@@ -19,12 +20,24 @@ func (v *Viewer) Dismiss() bool {
 	return v.phase == phaseDropping || v.phase == phaseDropped
 }
 
-// refusesCheck reports whether an authentic check ends a dismissed viewer. One on another pair
-// does not, because the player would keep using the selected one.
-func (v *Viewer) refusesCheck(from netip.AddrPort) bool {
+// refusal is the 403 for a dismissed viewer's last check. It follows the alert, because Chromium reads
+// nothing from a refused pair, and ICE fails only once all other pairs have timed out.
+type refusal struct {
+	response []byte
+	to       netip.AddrPort
+	local    netip.Addr
+}
+
+// refuseCheck reports whether an authentic check ends a dismissed viewer, and if so keeps its response
+// for Close. A check on another pair does not, because the player would keep using the selected one.
+func (v *Viewer) refuseCheck(r *mux.Responder, g *mux.Generation, from netip.AddrPort) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.dismissed && from == v.pair
+	if !v.dismissed || from != v.pair {
+		return false
+	}
+	v.refusal = &refusal{response: slices.Clone(r.Forbid(g)), to: from, local: r.Destination}
+	return true
 }
 
 // Revoke makes the checks that arrive after Close get 403. Call it before Close.

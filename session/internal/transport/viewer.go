@@ -71,6 +71,7 @@ type Viewer struct {
 	state         *dtls.State // set when the connection is dropped
 	peerClosed    bool        // the viewer sent close_notify
 	dismissed     bool        // see Dismiss
+	refusal       *refusal    // set once a check has ended a dismissed viewer
 	loss          lossMonitor // used only by Refine
 	packets       uint64      // media packets sent as of the last Sweep
 	lastSent      int64       // time of the last send that Sweep knows of, in Unix nanoseconds
@@ -113,10 +114,9 @@ func (v *Viewer) HandleCheck(r *mux.Responder, _ []byte, from netip.AddrPort) {
 	v.group.mux.Counters.Checks[result].Add(1)
 	switch result {
 	case mux.CheckAccepted, mux.CheckNominated:
-		if v.refusesCheck(from) {
-			reply = r.Forbid(g)
-			defer v.session.End(CauseConsentLost) // after the response, which may need a path that ends with the session
-			break
+		if v.refuseCheck(r, g, from) {
+			v.session.End(CauseConsentLost)
+			return
 		}
 		v.diag.CheckAccepted(result == mux.CheckNominated)
 		v.accept(g, from, r.Destination, result == mux.CheckNominated)
@@ -332,6 +332,7 @@ func (v *Viewer) Close() {
 		addrs[i] = a.AddrPort
 	}
 	v.addrs = nil
+	refusal := v.refusal
 	v.mu.Unlock()
 	v.group.mux.Unbind(v, addrs...)
 	v.egress.Stop()
@@ -344,6 +345,9 @@ func (v *Viewer) Close() {
 		<-hs.done
 	case was == phaseDropped:
 		v.sendCloseNotify()
+	}
+	if refusal != nil {
+		_, _ = v.group.mux.SendFrom(refusal.response, refusal.to, refusal.local) // the peer repeats its check
 	}
 	v.group.mux.NotifyEnded(addrs)
 }

@@ -34,6 +34,7 @@ const watchGaps = `<script>
       this.addEventListener('connectionstatechange', () => seen.states.push(this.connectionState));
     }
   };
+  window.addDeadCandidate = () => pc.addIceCandidate({ candidate: 'candidate:9 1 udp 2147483647 127.0.0.1 8188 typ host', sdpMLineIndex: 0 });
   window.fetch = async (...args) => { const r = await nativeFetch(...args); seen.statuses.push(r.status); return r; };
   setInterval(async () => {
     const asked = pc;
@@ -139,10 +140,12 @@ func TestE2ERollingRestartWithStandardClients(t *testing.T) {
 func TestE2EStandardPlayerFailsAtOnce(t *testing.T) {
 	for name, nodes := range map[string]int{"single node": 1, "drain": 3} {
 		t.Run(name, func(t *testing.T) {
-			c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Nodes: nodes, Flags: []string{"--drain-deadline", "13s"}})
+			c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Nodes: nodes, Flags: []string{"--drain-deadline", "10s"}})
 			c.Publish(c.Nodes[0].URL+"/whip/film", gatewaytest.StartStudio(t, numberedFilm(t)))
 			p := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}).Open(serveGuidePlayer(t, c.Balancer.URL+"/whep/film"), gatewaytest.PageOptions{Light: true})
 			awaitFrame(p)
+			// ICE does not fail while the browser checks another pair, as it does where UDP is blocked.
+			p.Eval(`addDeadCandidate()`, nil)
 			restart(c.Nodes[0])
 			p.WaitFor(`seen.connections > 1`, testwait.HangGuard)
 			seen := awaitFrame(p)

@@ -53,7 +53,8 @@ func TestAddressesSuitTheClient(t *testing.T) {
 			for host, candidate := range map[string]string{"192.168.1.10:8080": "192.168.1.10 8189", "203.0.113.7:18080": "203.0.113.7 2002"} {
 				resp := offerAs(t, n, host, "/whip/room")
 				_, first, _ := strings.Cut(resp.Body, "a=candidate:")
-				if first, _, _ = strings.Cut(first, "\n"); !strings.Contains(first, candidate) {
+				first, _, _ = strings.Cut(first, "\n")
+				if !strings.Contains(first, candidate) {
 					t.Errorf("%s at %s: got the first candidate %s, want %s", host, n.Name(), first, candidate)
 				}
 				session, links := "http://"+host+"/s/n1.", strings.Join(resp.Header.Values("Link"), " ")
