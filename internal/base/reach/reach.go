@@ -38,7 +38,7 @@ func Of(r *http.Request) Route {
 	if source.IsLoopback() { // it may be a proxy for any client
 		source = netip.Addr{}
 	}
-	if IsForwarded(r) || r.Proto == "HTTP/1.0" { // a bare proxy_pass of nginx sends that version
+	if IsForwarded(r) || r.Proto == "HTTP/1.0" { // older releases of nginx proxy with that version, and add no header
 		if !isForwardedFor(r, source) || !isClient(source, r.Host) {
 			return Route{}
 		}
