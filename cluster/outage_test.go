@@ -430,6 +430,24 @@ func testLeaderDiskFull(t *testing.T) {
 	claimWithRetry(t, leader, "other")
 }
 
+// A log that has free pages keeps accepting entries, so raft itself notices nothing.
+func TestLeaderCannotWriteItsState(t *testing.T) { simulate(t, testLeaderCannotWriteItsState) }
+
+func testLeaderCannotWriteItsState(t *testing.T) {
+	disks := map[string]*disk{}
+	nodes := startCluster(t, 3, func(c *Config) {
+		d := &disk{}
+		disks[c.Node], c.stateFault = d, d.fault
+	})
+	awaitVoters(t, nodes, 3)
+	leader, others := leaderOf(t, nodes)
+	disks[leader.name].full.Store(true)
+	claimWithRetry(t, others[0], "room")
+	if leader.Outdated() == nil {
+		t.Error("the former leader does not know that it is outdated")
+	}
+}
+
 // Nodes without a quorum report no leader, and do not tell each other about one that is
 // gone.
 func TestMinorityReportsNoLeader(t *testing.T) { simulate(t, testMinorityReportsNoLeader) }

@@ -22,10 +22,16 @@ const (
 // reconcile runs on the leader at every heartbeat. It marks timed-out members dead and
 // makes at most one membership change.
 func (n *Node) reconcile(ctx context.Context) {
+	if n.machine.lastWriteErr() != nil {
+		n.handOverToCurrentVoter(ctx)
+		return
+	}
 	// Wait until the previous leader's membership changes are applied. If that takes
 	// long, another node may have become the leader and received the heartbeats.
 	start := time.Now()
-	if _, err := n.readIndex(ctx); err != nil || time.Since(start) > deadAfter/2 {
+	reading, cancel := context.WithTimeout(ctx, writeTimeout) // the state may fail meanwhile
+	defer cancel()
+	if _, err := n.readIndex(reading); err != nil || time.Since(start) > deadAfter/2 {
 		return
 	}
 	// A removed node receives no heartbeats. The next leader takes its vote away.
@@ -56,6 +62,21 @@ func (n *Node) reconcile(ctx context.Context) {
 	}
 	if err := change(ctx, n); err != nil && !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrLeadershipLost) {
 		n.log.Warn("failed to change cluster membership, will retry", "err", err)
+	}
+}
+
+// handOverToCurrentVoter gives leadership to a voter that has applied more than this node, which cannot
+// write its state. Raft steps down only if the log fails too.
+func (n *Node) handOverToCurrentVoter(ctx context.Context) {
+	for _, node := range n.Status().Voters {
+		if b, alive := n.heartbeatTracker.latest(node); !alive || b.Applied <= n.machine.applied.Load() {
+			continue
+		}
+		if err := n.HandOver(ctx, node); err != nil {
+			n.log.Warn("failed to hand over leadership after a disk fault, will retry", "node", node, "err", err)
+			continue
+		}
+		return
 	}
 }
 
