@@ -121,12 +121,16 @@ func startClusterWithSmallDisk(t *testing.T, options ...func(*gateway.Config)) (
 			t.Fatal("the disk is not full")
 		}
 		t.Cleanup(func() { _ = os.Remove(filler) })
-		count := 0
+		// The first write that fails may fit when it is repeated, so more must follow.
+		count, missed := 0, 0
 		testwait.Eventually(t, "the node is outdated", func() bool {
 			count++
 			room := cluster.Room{Name: fmt.Sprint("large", count), PasswordHash: strings.Repeat("x", 100<<10)}
 			_, _ = c.nodes[0].Registry().CreateRoom(t.Context(), cluster.Request{}, room) // it fails while the leader changes
-			return c.nodes[2].Registry().Outdated() != nil
+			if c.nodes[2].Registry().Outdated() != nil {
+				missed++
+			}
+			return missed > 3
 		})
 	}
 }
