@@ -360,7 +360,7 @@ func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message)
 			}
 		}
 		if i > 0 {
-			remedy := fmt.Sprintf("open UDP port %d at %s, or give encoders on this network a URL with the address %s", p.udp[0].Port(), p.udp[0].Addr(), p.udp[i].Addr())
+			remedy := fmt.Sprintf("give encoders on this network a URL with the address %s, or %s", p.udp[i].Addr(), openUDPRemedy(p.udp[0].Port()))
 			results[0] = warning(remedy, "the first candidate does not respond, although %s does: ffmpeg tries no other", p.udp[i]).withTarget(p.udp[0].String())
 		}
 		return results, p.udp[i]

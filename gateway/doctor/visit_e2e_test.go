@@ -116,7 +116,10 @@ func TestOnlyTURNWorks(t *testing.T) {
 func TestSessionsUnderAnotherName(t *testing.T) {
 	t.Parallel()
 	cert, key := newAuthority(t).issue(t, "localhost", func(c *x509.Certificate) { c.IPAddresses = nil })
-	n := gatewaytest.Start(t, func(c *gateway.Config) { c.TLSCert, c.TLSKey = cert, key })
+	n := gatewaytest.Start(t, func(c *gateway.Config) {
+		c.TLSCert, c.TLSKey, c.HTTP = cert, key, testenv.FreeAddress(t)
+		c.URL = "https://" + c.HTTP
+	})
 	address := strings.Replace(n.LocalURL(), "127.0.0.1", "localhost", 1)
 	expect(t, visit(t, doctor.Target{URL: address}), "end", doctor.Fault, "the certificate at 127.0.0.1 is for localhost", "--url")
 	expect(t, visit(t, doctor.Target{URL: address, Insecure: true}), "end", doctor.OK, "", "")

@@ -57,6 +57,7 @@ type Server struct {
 
 // New returns a Server for the routes. It returns an error if one has no Auth.
 func New(cfg Config, routes ...Route) (*Server, error) {
+	cfg.URLs.origins = &cfg.Origins
 	s := &Server{
 		cfg: cfg, routes: withDefaultMethods(routes), router: httprouter.New(),
 		failures: ratelimit.NewFailures(), logRate: rate.NewLimiter(2, 20),

@@ -15,12 +15,14 @@ import (
 // URLs says how the URLs in a response are adapted to its request. Handlers begin all URLs with Base.
 type URLs struct {
 	Base string // the node's base URL, without a trailing slash
-	// FollowHost replaces Base by the origin that the client asked for. That origin is never stored,
-	// signed or cached, so a forged Host affects only its sender.
+	// FollowHost replaces Base by the origin that the client asked for, unless that has an unknown public
+	// name. It is never stored, signed or cached, so a forged Host affects only its sender.
 	FollowHost bool
 	Advertised []netip.AddrPort // the node's media addresses
 	// RelativeLocation reduces the Location of a new session to a path, unless its offer was redirected.
 	RelativeLocation bool
+
+	origins *Origins // has the node's names; set by New
 }
 
 // baseFor returns the base URL that works for the client of a request.
@@ -30,6 +32,9 @@ func (u *URLs) baseFor(r *http.Request) string {
 	}
 	asked := reach.Of(r).Origin
 	if asked == "" || strings.HasPrefix(asked, "https:") != strings.HasPrefix(u.Base, "https:") {
+		return u.Base
+	}
+	if host := hostOf(asked); !reach.IsLocalHost(host) && !u.origins.isOwnHost(host) {
 		return u.Base
 	}
 	return asked

@@ -95,7 +95,7 @@ func TestTURNIsAnnouncedAtThePublicAddress(t *testing.T) {
 
 func TestForgedHostReachesNoOtherClient(t *testing.T) {
 	t.Parallel()
-	const forged = "forged.example"
+	const forged = "forged.internal" // a public name is not followed at all
 	sim.Run(t, func(t *testing.T) {
 		n := fixture.Start(t, withoutNodeURL)
 		askAs(t, n, forged, "POST", "/v1/rooms", "application/json", `{"name":"room"}`)
