@@ -469,6 +469,8 @@ func (v *remoteCheck) deleteSession(ctx context.Context, p *probe) {
 	switch {
 	case err != nil:
 		v.report.add("end", began, fault("make the session URL reach the node: check --url, and forward /s/ in the proxy", "the session cannot be ended: %s", shortError(err)))
+	case r.status == http.StatusNotFound:
+		v.report.add("end", began, fault("include the proxy's path prefix in --url, and forward /s/ in the proxy", "the session cannot be ended: DELETE returns 404"))
 	case r.status/100 != 2:
 		v.report.add("end", began, fault("forward DELETE and PATCH to the node: docs/production.md#behind-a-reverse-proxy", "the session cannot be ended: DELETE returns %d", r.status))
 	case r.certificate != nil && hostOf(p.session) != v.base.Hostname() && !v.target.Insecure && r.certificate.VerifyHostname(hostOf(p.session)) != nil:

@@ -230,6 +230,8 @@ func (t *serverTester) tryOne(ctx context.Context, server Server) Result {
 		return fault("give it a certificate for "+at.host+" that browsers trust, with the whole chain", "its certificate is invalid: %v", err)
 	case errors.As(err, new(*net.DNSError)):
 		return fault("create a DNS record for "+at.host+"; the built-in TURN server uses the name in --node-url or --url", "%s has no address: %s", at.host, shortError(err))
+	case isUnreachable(err): // as for an address of the other IP version
+		return unjudged("", "no route from this machine: %s", shortError(err))
 	default:
 		return fault(at.firewallRemedy(), "%s", describeTimeout(err))
 	}

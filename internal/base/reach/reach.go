@@ -15,7 +15,7 @@ import (
 
 // Route describes how a client has reached this node. Its fields are zero if they are unknown.
 type Route struct {
-	// Near is an address on the client's side of any NAT or proxy: the one that it asked for, or else its own.
+	// Near is an address that the client has reached, or else its own public address.
 	Near netip.Addr
 	// Origin is the scheme, host and port that it asked for, such as http://192.0.2.1:8080.
 	Origin string
@@ -35,11 +35,8 @@ func Of(r *http.Request) Route {
 	}
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if unknown
 	source := peer.Addr().Unmap().WithZone("")
-	if source.IsLoopback() { // it may be a proxy for any client
-		source = netip.Addr{}
-	}
 	if IsForwarded(r) || r.Proto == "HTTP/1.0" { // older releases of nginx proxy with that version, and add no header
-		if !isForwardedFor(r, source) || !isClient(source, r.Host) {
+		if !isForwardedFor(r, source) || !IsPublic(source) {
 			return Route{}
 		}
 		return Route{Near: source}
@@ -48,31 +45,35 @@ func Of(r *http.Request) Route {
 	if r.TLS != nil {
 		scheme = "https://"
 	}
-	return Route{Near: nearOf(r.Host, source), Origin: CleanOrigin(scheme + r.Host)}
+	return Route{Near: nearOf(r, source), Origin: CleanOrigin(scheme + r.Host)}
 }
 
-// nearOf returns Route.Near for a request that shows no sign of a proxy.
-func nearOf(host string, source netip.Addr) netip.Addr {
-	asked := addrOfHost(host)
+// nearOf returns Route.Near for a request that shows no sign of a proxy. A private source says nothing:
+// it may be that of a TCP proxy or a source NAT, or be routed to any of the node's networks.
+func nearOf(r *http.Request, source netip.Addr) netip.Addr {
+	var arrival netip.Addr
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+		arrival = addrOfHost(local.String())
+	}
+	asked := addrOfHost(r.Host)
 	switch {
 	case IsPublic(asked):
 		return asked
-	case IsPublic(source): // it cannot have asked for a private address, but its proxy can
+	case IsPublic(source) && IsPublic(arrival):
+		return arrival
+	case IsPublic(source): // it cannot have reached a private address, but its proxy or router can
 		return source
 	case asked.IsGlobalUnicast():
 		return asked
-	case isClient(source, host):
-		return source
+	case IsLocalHost(r.Host) && arrival.IsGlobalUnicast():
+		return arrival
 	default:
 		return netip.Addr{}
 	}
 }
 
-// isClient reports whether source tells where the client is. With a host that works on the internet,
-// a private address may be that of a TCP proxy or a source NAT.
-func isClient(source netip.Addr, host string) bool { return IsPublic(source) || IsLocalHost(host) }
-
-var localDomains = []string{".local", ".lan", ".internal", ".home.arpa"}
+// localDomains ends with the domain of the names in a Tailscale network.
+var localDomains = []string{".local", ".lan", ".internal", ".home.arpa", ".ts.net"}
 
 // IsLocalHost reports whether a host, with an optional port, is an address or name that does not work on the internet.
 func IsLocalHost(host string) bool {
