@@ -196,6 +196,9 @@ func (d *discovery) serveGreeting(c net.Conn) {
 	}
 	local := d.greeting()
 	local.Requires = d.history.requiredHistory()
+	if remote.Voter == "" { // as for a raft connection; discovery must not depend on the disk
+		local.Tail = d.store.tail()
+	}
 	if remote.Asks != 0 {
 		local.Granted = d.bootstrapState.grantPromise(remote)
 	}

@@ -27,9 +27,10 @@ type greeting struct {
 	Term   uint64
 	Votes  bool // the sender is a voter with a healthy disk
 
-	// Older nodes send neither of these; see historygate.go.
-	Requires     entryDigest `json:",omitzero"`  // in a response: the command that the sender's leader must have
-	LacksHistory bool        `json:",omitempty"` // in a request: the sender leads, and lacks that command
+	// Older nodes send none of these; see historygate.go.
+	Requires     entryDigest   `json:",omitzero"`  // in a response: the command that the sender's leader must have
+	Tail         []entryDigest `json:",omitempty"` // in a response: the entries after it; see logStore.tail
+	LacksHistory bool          `json:",omitempty"` // in a request: the sender leads, and has another history
 
 	// These fields are used between nodes that have no cluster yet; see bootstrap.go.
 	Asks    uint64 `json:",omitempty"` // the round for which the sender requests a promise, or 0

@@ -15,7 +15,7 @@ import (
 // historyInterval is the shortest time between two comparisons of a node's history with the leader's.
 const historyInterval = time.Second
 
-// entryDigest identifies a committed command. The zero value means that there is none, and a
+// entryDigest identifies an entry, usually a committed command. The zero value means that there is none, and a
 // zero Term that only the index is known.
 type entryDigest struct {
 	Index, Term uint64
@@ -36,6 +36,7 @@ func (s *logStore) contradicts(entry entryDigest) bool {
 type historyRequest struct {
 	Cluster string
 	Entries []entryDigest
+	Tail    []entryDigest `json:",omitempty"` // see logStore.tail; older leaders ignore it
 }
 
 // lastApplied returns the last command that this node has applied. One that came within a
@@ -89,7 +90,7 @@ func (n *Node) compareHistory(ctx context.Context, entries ...entryDigest) error
 	if voter == "" || voter == n.voter {
 		return ErrNoLeader
 	}
-	missing, err := n.findMissing(ctx, voter, changed, entries...)
+	missing, err := n.findMissing(ctx, voter, changed, historyRequest{Entries: entries})
 	if err != nil || missing == 0 {
 		return err
 	}
@@ -98,8 +99,9 @@ func (n *Node) compareHistory(ctx context.Context, entries ...entryDigest) error
 }
 
 // findMissing returns the response of serveHistory at a leader. See callLeader for voter and changed.
-func (n *Node) findMissing(ctx context.Context, voter string, changed <-chan struct{}, entries ...entryDigest) (index uint64, err error) {
-	body, err := json.Marshal(historyRequest{n.store.cluster(), entries})
+func (n *Node) findMissing(ctx context.Context, voter string, changed <-chan struct{}, request historyRequest) (index uint64, err error) {
+	request.Cluster = n.store.cluster()
+	body, err := json.Marshal(request)
 	if err != nil {
 		return 0, err
 	}
@@ -131,5 +133,5 @@ func (n *Node) serveHistory(r *http.Request, body []byte) (any, error) {
 			return entry.Index, nil
 		}
 	}
-	return 0, nil
+	return n.findReusedTerm(request.Tail), nil
 }

@@ -19,7 +19,7 @@ var errPeerAhead = fmt.Errorf("%w: it has changes that this leader lacks", errWr
 // historyGuard is the part of a Node that greetings and raft connections use to compare histories.
 type historyGuard interface {
 	requiredHistory() entryDigest
-	newHistoryGate(required entryDigest) func() error
+	newHistoryGate(required entryDigest, tail []entryDigest) func() error
 	reportPeerAhead(ctx context.Context, address, node string)
 	leaveIfAheadOf(voter string)
 }
@@ -36,15 +36,15 @@ func (n *Node) requiredHistory() entryDigest {
 	return n.history.atStart
 }
 
-// newHistoryGate returns the check of a raft connection whose peer requires a command. It must
+// newHistoryGate returns the check of a raft connection whose peer requires a command and has a tail. It must
 // precede each write, because a candidate opens connections that it later uses as the leader.
-func (n *Node) newHistoryGate(required entryDigest) func() error {
-	passed := required.Index == 0
+func (n *Node) newHistoryGate(required entryDigest, tail []entryDigest) func() error {
+	passed := required.Index == 0 && len(tail) == 0
 	return func() error {
 		if passed || n.raft.State() != raft.Leader {
 			return nil
 		}
-		if required.Index > n.raft.LastIndex() || n.store.contradicts(required) {
+		if required.Index > n.raft.LastIndex() || n.store.contradicts(required) || n.findReusedTerm(tail) != 0 {
 			return errPeerAhead
 		}
 		passed = true
@@ -90,7 +90,8 @@ func (n *Node) reportPeerAhead(ctx context.Context, address, node string) {
 
 // leaveIfAheadOf handles a leader's reportPeerAhead. It asks again, because a deposed leader lacks commands too.
 func (n *Node) leaveIfAheadOf(voter string) {
-	if missing, err := n.findMissing(n.ctx, voter, nil, n.requiredHistory()); err == nil && missing != 0 {
+	request := historyRequest{Entries: []entryDigest{n.requiredHistory()}, Tail: n.store.tail()}
+	if missing, err := n.findMissing(n.ctx, voter, nil, request); err == nil && missing != 0 {
 		n.leaveDiverged(n.machine.applied.Load())
 	}
 }
@@ -106,7 +107,7 @@ func (n *Node) refusesLeader(ctx context.Context, leader nodeAddress, seen []gre
 	if required.Index == 0 || leader.Voter == n.voter {
 		return false
 	}
-	missing, err := n.findMissing(ctx, leader.Voter, nil, required)
+	missing, err := n.findMissing(ctx, leader.Voter, nil, historyRequest{Entries: []entryDigest{required}})
 	switch {
 	case err != nil: // an older or unreachable leader cannot be asked, but another one is asked again
 		canAnswer := slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter == leader.Voter && g.Requires.Index != 0 })

@@ -107,7 +107,7 @@ func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string
 		return nil, errors.Join(secondErr, c.Close())
 	}
 	peer, err := greet(ctx, second, greeting{})
-	checkHistory := l.history.newHistoryGate(peer.Requires)
+	checkHistory := l.history.newHistoryGate(peer.Requires, peer.Tail)
 	c.checkPeer = func() error {
 		switch {
 		case peer.Voter != voter:
