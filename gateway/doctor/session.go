@@ -45,6 +45,7 @@ func (v *remoteCheck) checkSession(ctx context.Context) {
 	if reachable {
 		v.checkMedia(ctx, p.working)
 	}
+	v.checkOtherNodes(ctx, p)
 }
 
 // openProbe posts an offer to the target's endpoint and, if that refuses it, to the
@@ -70,7 +71,11 @@ func (v *remoteCheck) openProbe(ctx context.Context) *probe {
 		if r.status == http.StatusCreated {
 			p, err := v.parseAnswer(r, offer)
 			if err == nil {
-				v.report.add("session", began, pass("an offer to %s is answered", verb).withDuration(began))
+				answered := pass("an offer to %s is answered", verb)
+				if name := nodeOf(p.session); name != "" {
+					answered.Seen += " by the node " + name
+				}
+				v.report.add("session", began, answered.withDuration(began))
 				v.report.add("location", began, p.location)
 				return p
 			}
@@ -454,18 +459,22 @@ func checkPathMTU(ctx context.Context, at netip.AddrPort, p *probe) Result {
 	return unjudged("", "no datagram was answered").withDuration(began)
 }
 
+// requestDelete sends the DELETE of a probe, even if ctx is done.
+func (v *remoteCheck) requestDelete(ctx context.Context, p *probe) (*response, error) {
+	h := http.Header{}
+	if v.target.Token != "" && hostOf(p.session) == v.base.Hostname() {
+		h.Set("Authorization", "Bearer "+v.target.Token)
+	}
+	return fetch(context.WithoutCancel(ctx), v.client, http.MethodDelete, p.session, h, nil)
+}
+
 // deleteSession ends the probe's session and reports the result as the check "end".
 func (v *remoteCheck) deleteSession(ctx context.Context, p *probe) {
 	if p == nil || p.session == "" {
 		return
 	}
 	began := time.Now()
-	h := http.Header{}
-	if v.target.Token != "" && hostOf(p.session) == v.base.Hostname() {
-		h.Set("Authorization", "Bearer "+v.target.Token)
-	}
-	// Clean up even if ctx is done.
-	r, err := fetch(context.WithoutCancel(ctx), v.client, http.MethodDelete, p.session, h, nil)
+	r, err := v.requestDelete(ctx, p)
 	switch {
 	case err != nil:
 		v.report.add("end", began, fault("make the session URL reach the node: check --url, and forward /s/ in the proxy", "the session cannot be ended: %s", shortError(err)))

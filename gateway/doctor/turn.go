@@ -250,6 +250,7 @@ func (s *iceServer) firewallRemedy() string {
 	if s.transport == "udp" {
 		network = "udp"
 	}
-	return fmt.Sprintf("check that it is running (%s) and that the firewall of %s allows %s port %s: %s",
+	return fmt.Sprintf("check that it is running (%s) and that the firewall of %s allows %s port %s: %s. "+
+		"A router or container must publish it under the same number",
 		advice.Local.FindListener(network, s.port), s.host, strings.ToUpper(network), s.port, advice.Local.OpenPort(network, s.port))
 }

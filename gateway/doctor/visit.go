@@ -43,6 +43,7 @@ type remoteCheck struct {
 	player     string // URL of a player page; likewise
 	me         string // URL of the caller's and the node's description; likewise
 	node       string // URL of the node that responds; likewise
+	nodes      string // URL of the list of nodes; likewise
 	ownRoom    bool   // the room was generated
 	viewer     bool   // the URL is a WHEP endpoint
 	client     *http.Client
@@ -103,19 +104,21 @@ func (v *remoteCheck) resolveEndpoints() error {
 		v.whip, v.whep = at("whip"), at("whep")
 		return nil
 	}
-	base, room, name := strings.TrimRight(u.Scheme+"://"+u.Host+u.Path, "/"), v.target.Room, "doctor-"+strings.ToLower(rand.Text()[:8])
+	base, room, name := strings.TrimRight(u.Scheme+"://"+u.Host+u.Path, "/"), v.target.Room, newRoomName()
 	v.ownRoom = room == ""
 	if v.ownRoom {
 		room = name
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
 	v.rooms, v.me, v.player = base+"/v1/rooms", base+"/v1/me", base+"/embed/"+url.PathEscape(room)
-	v.storage, v.node = base+"/v1/storage", base+"/v1/nodes/self"
+	v.storage, v.node, v.nodes = base+"/v1/storage", base+"/v1/nodes/self", base+"/v1/nodes"
 	if !v.ownRoom {
 		v.whip += "/" + name // a separate publication, so that a live one is not replaced
 	}
 	return nil
 }
+
+func newRoomName() string { return "doctor-" + strings.ToLower(rand.Text()[:8]) }
 
 func query(u *url.URL) string {
 	if u.RawQuery == "" {
