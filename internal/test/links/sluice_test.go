@@ -94,7 +94,7 @@ func (s *sluice) join() {
 		return &sfu.Sink{Stream: s.viewer.Stream(kind), Format: func(webrtc.RTPCodecCapability) (egress.Format, bool) { return f, true }}
 	}
 	vp8 := egress.Format{PayloadType: videoType, RTXPayloadType: rtxType, ClockRate: 90000, NACK: true}
-	if !c.transportFeedback && !c.playoutDelay {
+	if c == gstreamer { // see whep.freezesWithRTX
 		vp8.RTXPayloadType = 0
 	}
 	must(s.rooms.Subscribe("show", "", sfu.SubscriptionConfig{})).Start(sink("audio", opus), sink("video", vp8))

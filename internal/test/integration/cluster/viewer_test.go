@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -63,49 +62,17 @@ func play(t *testing.T, url string, codec gatewaytest.Codec) *viewer {
 	})
 }
 
-// playPlainly starts a viewer that reads no events, and reconnects when its session ends.
-func playPlainly(t *testing.T, url string, codec gatewaytest.Codec) *viewer {
-	t.Helper()
-	return startViewer(t, codec, func(ctx context.Context, v *viewer) (err error) {
-		for err == nil {
-			err = errors.Join(v.playSession(ctx, url), ctx.Err())
-		}
-		return err
-	})
-}
-
-// playSession plays until the node closes the session or ctx is done.
-func (v *viewer) playSession(ctx context.Context, url string) error {
-	pc, err := v.connect()
-	if err != nil {
-		return err
-	}
-	defer pc.Close()
-	ended := make(chan struct{})
-	pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
-		defer close(ended)
-		for p, _, err := track.ReadRTP(); err == nil; p, _, err = track.ReadRTP() {
-			v.read(track, p)
-		}
-	})
-	if _, err := (&whep.Client{URL: url, HTTP: sim.Client(v.t)}).Play(ctx, pc); err != nil {
-		return err
-	}
-	v.recordStep(whep.Step{What: whep.Up})
-	select {
-	case <-ended:
-	case <-ctx.Done():
-	}
-	return nil
-}
-
 func (v *viewer) connect() (*webrtc.PeerConnection, error) {
 	pc, err := sim.NewPeerConnection(v.t, webrtc.Configuration{})
 	if err != nil {
 		return nil, err
 	}
-	_, err = pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
-	return pc, err
+	return pc, receiveVideo(pc)
+}
+
+func receiveVideo(pc *webrtc.PeerConnection) error {
+	_, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+	return err
 }
 
 func (v *viewer) read(_ *webrtc.TrackRemote, p *rtp.Packet) {
