@@ -72,6 +72,9 @@ func (g *Gateway) startWorkers(ctx context.Context) {
 		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run, g.drainer.Run,
 		func(context.Context) { g.media.ServeTCP() },
 	}
+	if addrs := g.media.Sessions.Candidates(); g.node.Clustered() && len(addrs) > 0 {
+		workers = append(workers, func(ctx context.Context) { g.node.WarnOfSharedAddress(ctx, addrs[0], g.log) })
+	}
 	if !g.cfg.Env.IsSimulated() { // these concern the real machine
 		workers = append(workers,
 			func(ctx context.Context) { scavenger.Run(ctx, g.cfg.processMemoryLimit(), g.log) },

@@ -133,7 +133,7 @@ func (h *Tokens) writeJoined(w http.ResponseWriter, r *api.Request, joined acces
 		Token: joined.Token, Expires: httpx.Time(joined.Expires), Identity: joined.Identity, Name: joined.Name, Grants: joined.Grants,
 		WHIP: base + "/whip/" + room + "/" + access.PublicationOf(joined.Identity), WHEP: []publicationURL{}, Program: whepURL,
 		Events: roomURL + "/events?" + url.Values{api.TicketParam: {joined.EventTicket}}.Encode(), Messages: roomURL + "/messages",
-		ICEServers: h.ICEServers.ForBrowser(r.Context()), callSettings: callSettingsOf(joined.Room),
+		ICEServers: h.ICEServers.ForBrowser(r.Request), callSettings: callSettingsOf(joined.Room),
 	}
 	info, err := h.SFU.Info(room)
 	if err != nil && !errors.Is(err, sfu.ErrRoomNotFound) {

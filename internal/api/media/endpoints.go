@@ -3,7 +3,6 @@ package media
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -106,7 +105,7 @@ func (e *Endpoints) options(w http.ResponseWriter, r *api.Request) error {
 		err = e.Node.CheckRegistry()
 	}
 	if err == nil {
-		e.ICEServers.AddLinks(r.Context(), w.Header(), iceserver.RandomUser())
+		e.ICEServers.AddLinks(r.Request, w.Header(), iceserver.RandomUser())
 	} else if t, _ := api.ProblemOf(err); t.Status == http.StatusUnauthorized && t.Name != "unauthorized" {
 		// The missing links reveal that the token is wrong, so this counts as a guess.
 		return &api.SilentError{Err: err, Fallback: respond}
@@ -190,7 +189,7 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(ht
 			io.Closer
 		}{io.TeeReader(r.Body, &body), r.Body}
 		return e.Gate.TakePlace(ctx, labels, func() error {
-			err := endpoint(&linkWriter{w, ctx, e.ICEServers, e.Analytics != nil && target.Action == auth.Subscribe}, offer, labels)
+			err := endpoint(&linkWriter{w, r.Request, e.ICEServers, e.Analytics != nil && target.Action == auth.Subscribe}, offer, labels)
 			if err != nil {
 				offer = httpx.WithBody(r.Request, body.Bytes())
 			}
@@ -203,14 +202,14 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(ht
 // session. Both contain the session's ID, which is not known earlier.
 type linkWriter struct {
 	http.ResponseWriter
-	ctx     context.Context //nolint:containedctx // of the request that is being answered
+	request *http.Request
 	servers *iceserver.List
 	reports bool
 }
 
 func (w *linkWriter) WriteHeader(status int) {
 	if location := w.Header().Get("Location"); location != "" {
-		w.servers.AddLinks(w.ctx, w.Header(), session.PublicID(path.Base(location)))
+		w.servers.AddLinks(w.request, w.Header(), session.PublicID(path.Base(location)))
 		if w.reports {
 			session.AddLink(w.Header(), location+"/stats", relReports)
 		}

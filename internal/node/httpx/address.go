@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/sluicemedia/sluice/internal/base/reach"
 )
 
 // RemoteAddr returns the IP address in r.RemoteAddr, or the zero Addr if there is none.
@@ -52,7 +54,9 @@ func (p Proxies) Handler(next http.Handler, log *slog.Logger) http.Handler {
 		if client, ok := p.client(r); ok {
 			r = new(*r)
 			r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		} else if peer := RemoteAddr(r); r.Header.Get("X-Forwarded-For") != "" && isInternal(peer) && !p.Contains(peer) {
+		} else if peer := RemoteAddr(r); p.Contains(peer) && reach.IsLocalHost(r.Host) {
+			r = reach.With(r, reach.Route{}) // the proxy may have replaced Host without adding a header
+		} else if r.Header.Get("X-Forwarded-For") != "" && isInternal(peer) && !p.Contains(peer) {
 			warn.Do(func() {
 				log.Warn("X-Forwarded-For was ignored, so all clients of this peer share its limits: if it is your proxy, add it to --trusted-proxies", "peer", peer)
 			})

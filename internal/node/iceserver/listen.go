@@ -97,7 +97,7 @@ func (t *TURN) listenAll(cfg Config, server *turnsrv.Config) error {
 		}
 		server.Listeners = append(server.Listeners, l)
 		if cfg.TLSName != "" {
-			t.addURI("turns", cfg.TLSName, addrPortOf(l).Port(), "tcp")
+			t.uris = append(t.uris, uriOf("turns", cfg.TLSName, addrPortOf(l).Port(), "tcp"))
 		}
 	}
 	return nil
@@ -123,10 +123,14 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 		hosts := withPublicAddr(server.Relayed, cfg.Sessions)
 		if ip := bound.Addr().Unmap(); !cfg.Advertised && !ip.IsUnspecified() {
 			hosts = []netip.Addr{ip}
+		} else {
+			for _, c := range cfg.Sessions.Candidates() {
+				t.addresses = append(t.addresses, netip.AddrPortFrom(c.Addr().Unmap(), publicPort(bound, c.Addr(), cfg.Sessions)))
+			}
 		}
-		for _, transport := range []string{"udp", "tcp"} {
+		for _, transport := range plainTransports {
 			for _, host := range hosts {
-				t.addURI("turn", host.String(), publicPort(bound, host, cfg.Sessions), transport)
+				t.uris = append(t.uris, uriOf("turn", host.String(), publicPort(bound, host, cfg.Sessions), transport))
 			}
 		}
 		return nil
@@ -176,8 +180,10 @@ func (t *TURN) listenUDP(e *env.Env, addr netip.AddrPort, sessions *session.Tabl
 	return t.socket, nil
 }
 
-func (t *TURN) addURI(scheme, host string, port uint16, transport string) {
-	t.uris = append(t.uris, scheme+":"+httpx.BracketHost(host)+":"+strconv.Itoa(int(port))+"?transport="+transport)
+var plainTransports = []string{"udp", "tcp"}
+
+func uriOf(scheme, host string, port uint16, transport string) string {
+	return scheme + ":" + httpx.BracketHost(host) + ":" + strconv.Itoa(int(port)) + "?transport=" + transport
 }
 
 func addrPortOf(l net.Listener) netip.AddrPort {

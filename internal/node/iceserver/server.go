@@ -7,7 +7,6 @@ package iceserver
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"net/http"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/pion/turn/v4"
+
+	"github.com/sluicemedia/sluice/internal/base/reach"
 )
 
 // credentialLifetime is longer than a session is expected to last, because a TURN
@@ -82,16 +83,16 @@ type List struct {
 
 // servers returns the servers in the order of preference. Within a rank the node's own
 // comes first, because it has the shortest path to the media socket.
-func (l *List) servers(ctx context.Context, user string) []Server {
-	servers := slices.Concat(l.TURN.servers(ctx, user), l.External())
+func (l *List) servers(r *http.Request, user string) []Server {
+	servers := slices.Concat(l.TURN.servers(r.Context(), user, reach.Of(r).Near), l.External())
 	sortByRank(servers)
 	return servers
 }
 
 // AddLinks adds one Link header per server, because OBS mishandles a combined one.
 // user is the public ID of a session, or a RandomUser.
-func (l *List) AddLinks(ctx context.Context, h http.Header, user string) {
-	for _, s := range l.servers(ctx, user) {
+func (l *List) AddLinks(r *http.Request, h http.Header, user string) {
+	for _, s := range l.servers(r, user) {
 		h.Add("Link", s.link(user))
 	}
 }
@@ -104,9 +105,9 @@ type RTCIceServer struct {
 }
 
 // ForBrowser returns the servers with credentials for a RandomUser.
-func (l *List) ForBrowser(ctx context.Context) []RTCIceServer {
+func (l *List) ForBrowser(r *http.Request) []RTCIceServer {
 	user, out := RandomUser(), []RTCIceServer{}
-	for _, s := range l.servers(ctx, user) {
+	for _, s := range l.servers(r, user) {
 		username, credential := s.Login(user)
 		out = append(out, RTCIceServer{[]string{s.URI}, username, credential})
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
@@ -22,6 +23,8 @@ type TURN struct {
 	server *turnsrv.Server // nil if disabled
 	uris   []string        // in the order of preference
 	socket *udp.Conn       // nil if UDP is off or shares the media socket
+	// addresses has the server's address for each media address, unless it is announced at only one.
+	addresses []netip.AddrPort
 
 	node *node.Node
 	keys *keyring
@@ -73,8 +76,21 @@ func (t *TURN) Login(ctx context.Context, user string, until time.Time) (usernam
 	return username, credential, true
 }
 
-// servers returns the server's URIs with credentials for a user.
-func (t *TURN) servers(ctx context.Context, user string) (list []Server) {
+// urisNear returns the server's URIs, after those of the address that suits a client best if they lack it.
+func (t *TURN) urisNear(near netip.Addr) (uris []string) {
+	if near.IsValid() && len(t.addresses) > 0 {
+		best := reach.Order(t.addresses, near)[0]
+		for _, transport := range plainTransports {
+			if uri := uriOf("turn", best.Addr().String(), best.Port(), transport); !slices.Contains(t.uris, uri) {
+				uris = append(uris, uri)
+			}
+		}
+	}
+	return append(uris, t.uris...)
+}
+
+// servers returns the server's URIs with credentials for a user, whose reach.Route has near.
+func (t *TURN) servers(ctx context.Context, user string, near netip.Addr) (list []Server) {
 	if t.server == nil {
 		return nil
 	}
@@ -82,7 +98,7 @@ func (t *TURN) servers(ctx context.Context, user string) (list []Server) {
 	if !ok {
 		return nil
 	}
-	for _, uri := range t.uris {
+	for _, uri := range t.urisNear(near) {
 		list = append(list, Server{URI: uri, username: username, credential: credential})
 	}
 	return list

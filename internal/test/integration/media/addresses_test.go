@@ -2,9 +2,12 @@ package media_test
 
 import (
 	"io"
+	"log/slog"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pion/webrtc/v4"
 
@@ -13,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -91,6 +95,51 @@ func TestTURNIsAnnouncedAtThePublicAddress(t *testing.T) {
 			t.Errorf("got %s, want TURN at both addresses", links)
 		}
 	})
+}
+
+func TestTURNIsAnnouncedWhereTheClientReachesIt(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, func(c *gateway.Config) { c.TURN, c.Advertise = ":3478", []string{"203.0.113.7", "192.168.1.10"} })
+		for host, want := range map[string]bool{"192.168.1.10": true, "203.0.113.7": false} {
+			links := strings.Join(offerAs(t, n, host, "/whip/room").Header.Values("Link"), " ")
+			if strings.Contains(links, "<turn:192.168.1.10:3478") != want || !strings.Contains(links, "<turn:203.0.113.7:3478") {
+				t.Errorf("%s: got %s, want TURN at the public address, and in the LAN: %t", host, links, want)
+			}
+		}
+	})
+}
+
+func TestTrustedProxyMayReplaceHostWithoutAHeader(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, func(c *gateway.Config) {
+			c.Advertise, c.TrustedProxies = []string{"203.0.113.7", "10.8.0.2"}, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+		})
+		answer := offerAs(t, n, "10.8.0.2:8080", "/whip/room").Body
+		if _, first, _ := strings.Cut(answer, "a=candidate:"); strings.Index(first, "203.0.113.7") > strings.Index(first, "10.8.0.2") {
+			t.Errorf("got %s, want the public address first", answer)
+		}
+	})
+}
+
+func TestNodesWithOneAddressAreLogged(t *testing.T) {
+	t.Parallel()
+	for first, want := range map[string]int{"203.0.113.7:8189": 3, "203.0.113.7:200N": 0} {
+		sim.Run(t, func(t *testing.T) {
+			var log testlog.Buffer
+			for _, number := range []string{"1", "2", "3"} {
+				c := fixture.LoopbackConfig(t)
+				c.Node, c.Cluster, c.Join, c.BootstrapExpect = "n"+number, "127.0.0.1:700"+number, []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"}, 3
+				c.Advertise = []string{strings.Replace(first, "N", number, 1), "172.17.0.1:8189"}
+				gatewaytest.Run(t, c, slog.New(slog.NewTextHandler(&log, nil)))
+			}
+			time.Sleep(time.Minute)
+			if got := log.Count("another node advertises the same media address"); got != want {
+				t.Errorf("%s: got %d warnings, want %d", first, got, want)
+			}
+		})
+	}
 }
 
 func TestForgedHostReachesNoOtherClient(t *testing.T) {
