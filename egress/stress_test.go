@@ -145,7 +145,8 @@ func (e *stressClient) arrived(b []byte) {
 		if p.SSRC == videoRTX {
 			e.t.Errorf("retransmission %d came twice", index)
 		}
-	case index < s.newest && e.ordered && (e.strict || e.virtual && s.newest-index > maxReorder):
+	// Retransmissions with RTX are sent both by the pacer and by the caller of HandleRTCP.
+	case index < s.newest && e.ordered && (e.strict && p.SSRC != videoRTX || e.virtual && s.newest-index > maxReorder):
 		e.t.Errorf("SSRC %x: %d comes after %d", p.SSRC, index, s.newest)
 	}
 	s.newest = max(s.newest, index)

@@ -75,6 +75,7 @@ func StartBroadcast(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member,
 	b.Viewer = c.Play(c.Balancer.URL + "/whep/" + b.Room)
 	b.Seen = append(b.Seen, &b.Viewer.Seen)
 	AwaitFrames(t, &b.Viewer.Seen)
+	b.AwaitRecovery(t, time.Now().Add(time.Second)) // a new viewer may skip frames before its second keyframe
 	return b
 }
 
