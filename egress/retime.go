@@ -52,6 +52,11 @@ func (c *catchup) startRetiming(p *Packet, now time.Time) bool {
 	return true
 }
 
+// startAfter makes the retimed frames begin no earlier than a timestamp. During a stall, the newest frame is old.
+func (c *catchup) startAfter(timestamp uint32) {
+	c.schedule.live = laterTimestamp(c.schedule.live, timestamp)
+}
+
 // isDue reports whether the next packet may be sent. The catch-up must not be empty.
 func (c *catchup) isDue(now time.Time) bool {
 	s := &c.schedule

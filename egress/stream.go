@@ -92,21 +92,23 @@ type Stream struct {
 	repairs     []repair // retransmissions that wait for the pacer, by index
 	past        history
 	used        indexWindow
-	next        uint64      // packet index after the newest one assigned
-	reached     uint64      // packet index after the newest one sent
-	rtxNext     uint64      // like next, for the RTX SSRC
-	fecNext     uint64      // and for the FlexFEC SSRC
-	sent        bool        // a packet was sent, and the fields below are set
-	payloadType uint8       // of the last binding that was opened
-	repeats     uint8       // how many more packets are sent twice; see repeatAtCodecChange
-	last        uint32      // newest timestamp sent
-	ahead       uint32      // timestamp excess; see timestampStep
-	lastAt      time.Time   // when the packet of that timestamp arrived at the gateway, plus binding.movedBy
-	lastMapping timeMapping // maps last to its capture time
-	lastIDs     pictureIDs  // picture IDs of the newest frame sent
-	frameStart  uint64      // index of that frame's first packet
-	keyStart    uint64      // index of the newest keyframe's first packet
-	repairFrom  uint64      // packets with lower indexes are not retransmitted; see skipRepairs
+	next        uint64        // packet index after the newest one assigned
+	reached     uint64        // packet index after the newest one sent
+	rtxNext     uint64        // like next, for the RTX SSRC
+	fecNext     uint64        // and for the FlexFEC SSRC
+	sent        bool          // a packet was sent, and the fields below are set
+	payloadType uint8         // of the last binding that was opened
+	repeats     uint8         // how many more packets are sent twice; see repeatAtCodecChange
+	last        uint32        // newest timestamp sent
+	ahead       uint32        // timestamp excess; see timestampStep
+	skipsUntil  uint32        // the silence in milliseconds at which skipsOverdueAudio gives up; 0 until it begins
+	sentAt      time.Duration // when the first packet with the timestamp last was sent; see Viewer.age
+	lastAt      time.Time     // when it arrived at the gateway, plus binding.movedBy
+	lastMapping timeMapping   // maps last to its capture time
+	lastIDs     pictureIDs    // picture IDs of the newest frame sent
+	frameStart  uint64        // index of that frame's first packet
+	keyStart    uint64        // index of the newest keyframe's first packet
+	repairFrom  uint64        // packets with lower indexes are not retransmitted; see skipRepairs
 
 	packets, octets       uint32 // for sender reports
 	rtcpIndex             uint32 // SRTCP index of the last packet sent
@@ -270,17 +272,21 @@ func (s *Stream) forward(out *batch, p *Packet, now time.Time) {
 		s.viewer.plane.count.oversize.Add(1)
 		return // a gap, as if it had been lost
 	}
+	isOmitted := len(p.Payload) == 0 || s.skipsOverdueAudio(p, now)
 	switch {
-	case !b.open && len(p.Payload) == 0:
+	case !b.open && isOmitted:
 		return
 	case !b.open:
 		s.openBinding(out, p, now)
 	case s.waitKey: // after abandon
 		s.jump(p)
+	case !isOmitted:
+		s.hurryOverdueVideo(p, now)
+		b = s.current
 	}
 	var index uint64
 	switch {
-	case p.Seq > b.newest && len(p.Payload) == 0:
+	case p.Seq > b.newest && isOmitted:
 		s.advance(p)
 		s.past.begin(b, p.Seq+1, s.next-1)
 		s.next--
@@ -363,6 +369,7 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	if !s.sent || int32(h.timestamp-s.last) > 0 {
 		s.last, s.lastAt, s.frameStart = h.timestamp, p.arrival(now).Add(b.movedBy(p)), index
 		s.lastIDs.record(p, b.shift)
+		s.sentAt, s.skipsUntil = v.age(now), 0
 	}
 	if p.Key { // its parameter sets may have gone ahead
 		s.keyStart = max(s.keyStart, min(s.frameStart, index))

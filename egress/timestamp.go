@@ -90,10 +90,15 @@ func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 		}
 		isLayer := ok && b.times.timeline == s.lastMapping.times.timeline && elapsed < maxStep
 		overlaps := elapsed < 0 && elapsed > -maxClockSkew // as when a publisher moves to another node
-		if s.kind == "video" && (isLayer || overlaps) && (s.catchup == nil || s.catchup.keepsTimeline) {
+		late := s.overdue(p, now)
+		resumes := late > 0 && elapsed.Abs() < maxStep
+		if s.kind == "video" && (isLayer || overlaps || resumes) && (s.catchup == nil || s.catchup.keepsTimeline) {
 			b.continueTimeline(p, s.last, elapsed)
 			if s.catchup.startRetiming(p, now) {
 				b.overlap = overlap{}
+				s.catchup.startAfter(b.timestampAfter(p, late))
+			} else if late > b.movedBy(p) {
+				b.moveForward(p, late)
 			}
 		} else {
 			b.offset = s.last + s.timestampStep(elapsed, b.format.ClockRate) - p.Timestamp
@@ -109,7 +114,7 @@ func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 }
 
 // overlap describes the first frames of a binding, if they were captured before the last
-// frame of the previous one. It is zero otherwise.
+// frame of the previous one, or are overdue. It is zero otherwise.
 type overlap struct {
 	first uint32 // incoming timestamp of the first frame
 	ticks int32  // how far that frame is moved forward
