@@ -3,6 +3,7 @@ package gateway
 import (
 	"io/fs"
 	"log/slog"
+	"net/netip"
 	"net/url"
 	"slices"
 
@@ -30,6 +31,14 @@ func warnOfExposure(cfg *Config, log *slog.Logger) {
 		}
 	}
 	logWarnings(log, slices.Concat(cfg.keySetWarnings(), cfg.writableFileWarnings()))
+}
+
+// warnOfMissingNetwork logs a warning if media listens on all interfaces, and none has an address yet.
+func warnOfMissingNetwork(cfg *Config, advertised []netip.AddrPort, log *slog.Logger) {
+	isReachable := slices.ContainsFunc(advertised, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
+	if len(cfg.Advertise) == 0 && len(advertised) > 0 && !isReachable {
+		log.Warn("no network interface has an address, so media reaches only this machine: restart the node once one has, or set --advertise")
+	}
 }
 
 func logWarnings(log *slog.Logger, warnings []doctor.Result) {

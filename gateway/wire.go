@@ -97,6 +97,7 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	warnOfMissingNetwork(cfg, advertised, g.log)
 	g.url = cfg.baseURL(g.http.Addr(), addrsOf(advertised), g.secrets.cert.Load(), g.log)
 	g.collector = g.newCollector()
 	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, BaseURL: g.url, Sink: g.onLogEvent, Log: g.log, Memory: g.memory})

@@ -21,8 +21,8 @@ type Session struct {
 	role         Role
 	labels       Labels
 	since        time.Time
-	from         netip.Addr // source of the POST; zero if unknown
-	near         netip.Addr // see PublisherSetup.Near
+	from         netip.Addr   // source of the POST; zero if unknown
+	near         []netip.Addr // see PublisherSetup.Near
 	// Set by setRemoteDescription, which a proposal calls only once it is answered.
 	restartReply negotiate.RestartTemplate
 	patches      *patchHandler

@@ -87,9 +87,9 @@ type PublisherSetup struct {
 	// Diagnose, if not nil, returns the problem with the media of a connected session,
 	// or "" if there is none. It may run concurrently with the other callbacks.
 	Diagnose func(now time.Time) Cause
-	// Near is the address that the client asked for, or else its own; zero if unknown. The
+	// Near lists addresses of the client, or that it has reached, the most telling first. The
 	// answer's first candidate is the one that is most likely to be reachable from there.
-	Near netip.Addr
+	Near []netip.Addr
 }
 
 // ViewerSetup holds the parameters and callbacks of a viewer's session. The rules of
@@ -102,7 +102,7 @@ type ViewerSetup struct {
 	Connected func(v *egress.Viewer, sections []ViewerSection)
 	Closed    func(Cause)
 	Diagnose  func(now time.Time) Cause // see PublisherSetup.Diagnose
-	Near      netip.Addr                // see PublisherSetup.Near
+	Near      []netip.Addr              // see PublisherSetup.Near
 }
 
 // Info is a snapshot of a session.

@@ -15,8 +15,8 @@ import (
 
 // Route describes how a client has reached this node. Its fields are zero if they are unknown.
 type Route struct {
-	// Near is an address that the client has reached, or else its own public address.
-	Near netip.Addr
+	// Near lists addresses of the client, or that it has reached. The first says most about its network.
+	Near []netip.Addr
 	// Origin is the scheme, host and port that it asked for, such as http://192.0.2.1:8080.
 	Origin string
 }
@@ -39,7 +39,7 @@ func Of(r *http.Request) Route {
 		if !isForwardedFor(r, source) || !IsPublic(source) {
 			return Route{}
 		}
-		return Route{Near: source}
+		return Route{Near: []netip.Addr{source}}
 	}
 	scheme := "http://"
 	if r.TLS != nil {
@@ -48,9 +48,9 @@ func Of(r *http.Request) Route {
 	return Route{Near: nearOf(r, source), Origin: CleanOrigin(scheme + r.Host)}
 }
 
-// nearOf returns Route.Near for a request that shows no sign of a proxy. A private source says nothing:
-// it may be that of a TCP proxy or a source NAT, or be routed to any of the node's networks.
-func nearOf(r *http.Request, source netip.Addr) netip.Addr {
+// nearOf returns Route.Near for a request that shows no sign of a proxy. A private source may be that
+// of a TCP proxy or a source NAT, so it counts only with a Host that does not work on the internet.
+func nearOf(r *http.Request, source netip.Addr) []netip.Addr {
 	var arrival netip.Addr
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 		arrival = addrOfHost(local.String())
@@ -58,17 +58,19 @@ func nearOf(r *http.Request, source netip.Addr) netip.Addr {
 	asked := addrOfHost(r.Host)
 	switch {
 	case IsPublic(asked):
-		return asked
+		return []netip.Addr{asked}
 	case IsPublic(source) && IsPublic(arrival):
-		return arrival
+		return []netip.Addr{arrival}
 	case IsPublic(source): // it cannot have reached a private address, but its proxy or router can
-		return source
+		return []netip.Addr{source}
 	case asked.IsGlobalUnicast():
-		return asked
-	case IsLocalHost(r.Host) && arrival.IsGlobalUnicast():
-		return arrival
-	default:
-		return netip.Addr{}
+		return []netip.Addr{asked}
+	case !IsLocalHost(r.Host) || !arrival.IsGlobalUnicast():
+		return nil
+	case closeness(arrival, source) > 0 || !source.IsGlobalUnicast():
+		return []netip.Addr{arrival}
+	default: // in a container, the address of arrival is not the one that the client has reached
+		return []netip.Addr{source, arrival}
 	}
 }
 

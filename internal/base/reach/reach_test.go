@@ -45,6 +45,12 @@ func TestAddressOfArrival(t *testing.T) {
 		{"a VPN", "203.0.113.7 100.100.1.2", "nas.example.ts.net", "100.70.0.9", "100.100.1.2", "100.100.1.2"},
 		{"private IPv6", "203.0.113.7 fd00::10", "nas", "[fd00::99]", "fd00::10", "fd00::10"},
 		{"another node of the cluster", "192.168.1.11 192.168.7.11", "nas", "192.168.7.3", "192.168.7.10", "192.168.7.11"},
+		{"a container, from the LAN", "203.0.113.7 192.168.1.10", "nas.local", "192.168.1.20", "172.17.0.2", "192.168.1.10"},
+		{"a container, from a VPN", "192.168.1.10 100.101.1.2", "nas.example.ts.net", "100.70.0.9", "172.17.0.2", "100.101.1.2"},
+		{"a container that lists its own address", "172.18.0.2 192.168.1.10", "nas", "192.168.1.20", "172.18.0.2", "192.168.1.10"},
+		{"its sibling", "192.168.1.10 172.18.0.2", "sluice", "172.18.0.3", "172.18.0.2", "172.18.0.2"},
+		{"a container in the range of a VPN", "192.168.1.10 10.8.0.1", "nas", "192.168.7.20", "10.88.0.2", "192.168.1.10"},
+		{"a VPN in the range of a cloud", "203.0.113.7 10.0.0.11", "10.8.0.1", "10.8.0.5", "10.8.0.1", "203.0.113.7"},
 		{"two providers", "203.0.113.7 198.51.100.7", "media.example.org", "192.0.2.1", "198.51.100.7", "198.51.100.7"},
 		{"a forwarded port", "192.168.1.10 203.0.113.7", "media.example.org", "192.0.2.1", "192.168.1.10", "203.0.113.7"},
 		{"a TCP proxy", "203.0.113.7 10.8.0.2", "media.example.org", "10.8.0.1", "10.8.0.2", "203.0.113.7"},
@@ -65,7 +71,7 @@ func candidates(list string) (addrs []netip.AddrPort) {
 }
 
 func TestBareProxyPassHidesTheClient(t *testing.T) {
-	if got := reach.Of(&http.Request{Proto: "HTTP/1.0", Host: "10.8.0.2:8080", RemoteAddr: "10.8.0.1:50000"}); got != (reach.Route{}) {
+	if got := reach.Of(&http.Request{Proto: "HTTP/1.0", Host: "10.8.0.2:8080", RemoteAddr: "10.8.0.1:50000"}); got.Near != nil || got.Origin != "" {
 		t.Errorf("got %+v, want nothing", got)
 	}
 }

@@ -77,8 +77,8 @@ func (t *TURN) Login(ctx context.Context, user string, until time.Time) (usernam
 }
 
 // urisNear returns the server's URIs, after those of the address that suits a client best if they lack it.
-func (t *TURN) urisNear(near netip.Addr) (uris []string) {
-	if near.IsValid() && len(t.addresses) > 0 {
+func (t *TURN) urisNear(near []netip.Addr) (uris []string) {
+	if len(near) > 0 && len(t.addresses) > 0 {
 		best := reach.Order(t.addresses, near)[0]
 		for _, transport := range plainTransports {
 			if uri := uriOf("turn", best.Addr().String(), best.Port(), transport); !slices.Contains(t.uris, uri) {
@@ -90,7 +90,7 @@ func (t *TURN) urisNear(near netip.Addr) (uris []string) {
 }
 
 // servers returns the server's URIs with credentials for a user, whose reach.Route has near.
-func (t *TURN) servers(ctx context.Context, user string, near netip.Addr) (list []Server) {
+func (t *TURN) servers(ctx context.Context, user string, near []netip.Addr) (list []Server) {
 	if t.server == nil {
 		return nil
 	}

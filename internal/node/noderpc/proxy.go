@@ -158,8 +158,10 @@ func setHopHeaders(out http.Header, w http.ResponseWriter, r *http.Request) {
 	out.Set(headerClient, r.RemoteAddr)
 	out.Set(headerRequest, w.Header().Get("X-Request-Id"))
 	route := reach.Of(r)
-	near, _ := route.Near.MarshalText() // never fails
-	out.Set(headerNear, string(near))
+	out.Del(headerNear)
+	for _, a := range route.Near {
+		out.Add(headerNear, a.String())
+	}
 	out.Set(headerOrigin, route.Origin)
 }
 
@@ -207,7 +209,12 @@ func acceptProxied(public http.Handler, baseURL string) http.Handler {
 			return
 		}
 		r = WithHop(r, Hop{hops, r.Header.Get(headerRequest)})
-		near, _ := netip.ParseAddr(r.Header.Get(headerNear)) // zero if unknown
+		var near []netip.Addr
+		for _, text := range r.Header.Values(headerNear) {
+			if a, err := netip.ParseAddr(text); err == nil {
+				near = append(near, a)
+			}
+		}
 		r = reach.With(r, reach.Route{Near: near, Origin: reach.CleanOrigin(r.Header.Get(headerOrigin))})
 		r.RemoteAddr = client.String()
 		for _, name := range []string{headerHops, headerClient, headerRequest, headerNear, headerOrigin} {

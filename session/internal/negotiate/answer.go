@@ -22,8 +22,8 @@ type AnswerConfig struct {
 	UFrag, Pwd  string
 	Fingerprint string // sha-256, colon form
 	Candidates  []netip.AddrPort
-	Near        netip.Addr // orders Candidates; see reach.Route
-	TCP         bool       // the candidates also accept ICE-TCP
+	Near        []netip.Addr // orders Candidates; see reach.Route
+	TCP         bool         // the candidates also accept ICE-TCP
 	// Viewers only:
 	CNAME  string
 	Prefer []webrtc.RTPCodecCapability // codecs being published, listed first in the answer

@@ -45,9 +45,9 @@ type Session interface {
 
 // Peer identifies the client of a transport in logs and diagnoses.
 type Peer struct {
-	SessionID string     // the public ID
-	Addr      netip.Addr // source of the HTTP request; zero if unknown
-	Near      netip.Addr // see reach.Route
+	SessionID string       // the public ID
+	Addr      netip.Addr   // source of the HTTP request; zero if unknown
+	Near      []netip.Addr // see reach.Route
 }
 
 // Info is a snapshot of a transport.
