@@ -123,10 +123,29 @@ func (r *reader) decode(m message) (bridge.Frame, error) {
 		r.readMetadata(m.body)
 	}
 	cmd, err := m.command()
-	if cmd.name == "FCUnpublish" || cmd.name == "closeStream" || cmd.name == "deleteStream" {
+	switch cmd.name {
+	case "FCUnpublish", "closeStream":
+		r.awaitDeleteStream()
+		err = io.EOF
+	case "deleteStream":
 		err = io.EOF
 	}
 	return bridge.Frame{}, err
+}
+
+// awaitDeleteStream reads the last commands of a peer that has ended its stream, for at most
+// closeTimeout. If the connection closed first, ffmpeg would fail to write them and report an error.
+func (r *reader) awaitDeleteStream() {
+	_ = r.conn.socket.SetReadDeadline(time.Now().Add(closeTimeout)) // next reports a closed socket
+	for {
+		m, err := r.next()
+		if err != nil {
+			return
+		}
+		if cmd, _ := m.command(); cmd.name == "deleteStream" {
+			return
+		}
+	}
 }
 
 // readMetadata ignores other data, and any that is malformed.

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/nalu"
@@ -230,5 +233,29 @@ func TestADTSCorrectsTheSequenceHeader(t *testing.T) {
 	must(a.decode([]byte("\xaf\x00\x12\x10")))
 	if f := must(a.decode([]byte("\xaf\x01\xff\xf1\x60\x40\x01\x5f\xfcabc"))).Format; f.Rate != 16000 || f.Channels != 1 {
 		t.Errorf("got %+v, want mono at 16 kHz", f)
+	}
+}
+
+func TestEncoderSendsItsLastCommands(t *testing.T) {
+	unpublish, deleteStream := commandMessage(0, "FCUnpublish", 5, nil, "key"), commandMessage(0, "deleteStream", 6, nil, 1)
+	for wait, commands := range map[time.Duration][]message{closeTimeout / 10: {unpublish, deleteStream}, closeTimeout: {unpublish}} {
+		virtual(t, wait.String(), func(t *testing.T) {
+			client, server := net.Pipe()
+			defer client.Close()
+			var sending sync.WaitGroup
+			defer sending.Wait()
+			sending.Go(func() {
+				for _, m := range commands {
+					if _, err := client.Write(wire(m)); err != nil {
+						t.Error(err)
+					}
+					time.Sleep(closeTimeout / 10)
+				}
+			})
+			began := time.Now()
+			if _, err := readAll(&reader{conn: newConn(server)}); !errors.Is(err, io.EOF) || time.Since(began) != wait {
+				t.Errorf("got %v after %v, want the end after %v", err, time.Since(began), wait)
+			}
+		})
 	}
 }
