@@ -124,7 +124,7 @@ func (r *run) step(ctx context.Context, now time.Time, allMoved bool) (ended boo
 	if r.request.Stop && (allMoved || r.isClosing(now)) {
 		left -= r.leftForStop(now, left+recordings)
 	}
-	isEmpty := left+recordings <= 0 && now.Sub(r.lastViewer) >= offerGrace
+	isEmpty := left+recordings <= 0 && (now.Sub(r.lastViewer) >= offerGrace || !now.Before(r.deadline))
 	if now.Before(r.deadline.Add(dependentsTimeout - r.request.Deadline)) {
 		isEmpty = isEmpty && r.Placer.Dependents() == 0
 	}
