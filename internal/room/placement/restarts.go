@@ -13,6 +13,8 @@ import (
 const (
 	// rollingPeriod is how long a node that has restarted is assumed not to be the next to stop.
 	rollingPeriod = time.Hour
+	// firstLoadDelay is how long the first load of a node that has restarted may take to reach this one.
+	firstLoadDelay = 3 * time.Second
 
 	pathExpect = "/node/expect" // announces publishers that are about to reconnect
 	// expectTimeout limits that announcement, which delays the stop of a node.
@@ -27,19 +29,32 @@ type expectRequest struct {
 // Successors returns the nodes that this node's rooms should move to. In a rolling restart, those are
 // the ones that have had their turn, unless they are busy, so that a client is disconnected only once.
 func (o *Owner) Successors() []cluster.Member {
+	justRestarted := o.justRestarted() // first, so that a node whose load arrives meanwhile is in either list
 	candidates, version := o.placer.Nearest(), o.node.Registry.Self().Version
-	o.mu.Lock()
-	defer o.mu.Unlock()
 	done := slices.DeleteFunc(slices.Clone(candidates), func(m cluster.Member) bool {
-		at, hasRestarted := o.restarts[m.Node]
-		hadTurn := m.Version > version || hasRestarted && time.Since(at) < rollingPeriod
+		hadTurn := m.Version > version || o.hasRestartedWithin(m.Node, rollingPeriod)
 		load, _ := o.node.Registry.Load(m.Node)
 		return !hadTurn || load.CPU >= busyLoad
 	})
-	if len(done) > 0 {
+	if done = append(done, justRestarted...); len(done) > 0 {
 		return done
 	}
 	return candidates
+}
+
+// justRestarted returns the nodes of this region that are ready, but too new to have reported their load.
+func (o *Owner) justRestarted() []cluster.Member {
+	return slices.DeleteFunc(o.node.Peers(), func(m cluster.Member) bool {
+		_, hasLoad := o.node.Registry.Load(m.Node)
+		return hasLoad || m.Region != o.node.Region || !o.hasRestartedWithin(m.Node, firstLoadDelay)
+	})
+}
+
+func (o *Owner) hasRestartedWithin(node string, period time.Duration) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	at, hasRestarted := o.restarts[node]
+	return hasRestarted && time.Since(at) < period
 }
 
 // ExpectPublishers tells all nodes that the rooms' publishers will reconnect within a time, so that

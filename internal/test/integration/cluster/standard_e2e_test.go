@@ -63,6 +63,24 @@ func TestRollingRestartWithStandardClients(t *testing.T) {
 	}
 }
 
+// A script stops the next node as soon as the last one is ready, before its load has reached the others.
+func TestRoomMovesToANodeThatHasJustRestarted(t *testing.T) {
+	t.Parallel()
+	for restarted := range 3 {
+		for _, next := range []int{(restarted + 1) % 3, (restarted + 2) % 3} {
+			sim.Run(t, func(t *testing.T) {
+				c := startBalancedCluster(t, 3, withDrainDeadline(3*time.Second))
+				c.publish(next, "room", fixture.CodecNamed(t, "VP8"))
+				c.restart(restarted)
+				c.stop(next)
+				if got, _ := c.nodes[restarted].Registry().Owner("room"); got.Node != c.nodes[restarted].Name() {
+					t.Errorf("the room of %s moved to %q, want %s", c.nodes[next].Name(), got.Node, c.nodes[restarted].Name())
+				}
+			})
+		}
+	}
+}
+
 func TestDrainMovesACrowdOfStandardViewers(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
