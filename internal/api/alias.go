@@ -72,6 +72,11 @@ func (s *Server) roomOfToken(r *http.Request) (string, error) {
 	c := s.credentials(r)
 	switch {
 	case s.cfg.Access.Enabled():
+		if n := s.cfg.Node; n != nil { // its registry may lack the stream key so far
+			if err := n.AwaitStart(r.Context()); err != nil {
+				return "", err
+			}
+		}
 		caller, err := s.cfg.Access.Authenticate(r.Context(), c)
 		if err != nil {
 			return "", err

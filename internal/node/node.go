@@ -184,6 +184,25 @@ func (n *Node) Started() bool {
 	}
 }
 
+// startWait is how long an offer waits for a node that is starting. After a quick restart, that takes
+// over a second, and a load balancer may not have noticed.
+const startWait = 3 * time.Second
+
+// AwaitStart waits briefly until Started is true, and returns a problem if it is not. It is for offers,
+// because OBS gives up for good after an error.
+func (n *Node) AwaitStart(ctx context.Context) error {
+	if n.Started() {
+		return nil
+	}
+	select {
+	case <-n.Registry.Ready():
+		return nil
+	case <-ctx.Done():
+	case <-time.After(startWait):
+	}
+	return problem.New("starting")
+}
+
 // CheckRegistry returns a problem if this node's copy of the registry may lack revocations that
 // the other nodes enforce. A node that is cut off from them cannot know that.
 func (n *Node) CheckRegistry() error {

@@ -115,8 +115,8 @@ func (e *Endpoints) options(w http.ResponseWriter, r *api.Request) error {
 
 // authorize checks an offer's token, or the redirect ticket that another node issued for it.
 func (e *Endpoints) authorize(a *access.Authority, r *api.Request) (err error) {
-	if !e.Node.Started() {
-		return problem.New("starting")
+	if err := e.Node.AwaitStart(r.Context()); err != nil {
+		return err
 	}
 	target, ticket := targetOf(r), redirectTicket(r.Request)
 	if ticket == "" {

@@ -81,6 +81,31 @@ func TestRoomMovesToANodeThatHasJustRestarted(t *testing.T) {
 	}
 }
 
+// A balancer does not notice a quick restart, and OBS stops for good at any status but 201.
+func TestOfferWaitsForANodeThatIsStarting(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/whip/demo", "/api/whip"} {
+		sim.Run(t, func(t *testing.T) {
+			c := startBalancedCluster(t, 3, func(cfg *gateway.Config) { cfg.Aliases = []string{"broadcast-box"} })
+			offer := func(n fixture.Node) int {
+				headers := []string{"Content-Type", "application/sdp", "Authorization", "Bearer demo"}
+				return n.Do(t, "POST", path, headers, fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly)).StatusCode
+			}
+			c.stop(0)
+			c.nodes[0] = c.start(0)
+			if got := offer(c.nodes[0]); got != http.StatusCreated && got != http.StatusTemporaryRedirect {
+				t.Errorf("%s: got %d, want a session", path, got)
+			}
+			for i := range c.nodes {
+				c.stop(i)
+			}
+			if got := offer(c.start(0)); got != http.StatusServiceUnavailable {
+				t.Errorf("%s: got %d without a majority, want 503", path, got)
+			}
+		})
+	}
+}
+
 func TestDrainMovesACrowdOfStandardViewers(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
