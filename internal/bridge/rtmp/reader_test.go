@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -239,7 +240,7 @@ func TestADTSCorrectsTheSequenceHeader(t *testing.T) {
 func TestEncoderSendsItsLastCommands(t *testing.T) {
 	unpublish, deleteStream := commandMessage(0, "FCUnpublish", 5, nil, "key"), commandMessage(0, "deleteStream", 6, nil, 1)
 	for wait, commands := range map[time.Duration][]message{closeTimeout / 10: {unpublish, deleteStream}, closeTimeout: {unpublish}} {
-		virtual(t, wait.String(), func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			client, server := net.Pipe()
 			defer client.Close()
 			var sending sync.WaitGroup

@@ -36,7 +36,8 @@ func (o *Owner) Successors() []cluster.Member {
 		load, _ := o.node.Registry.Load(m.Node)
 		return !hadTurn || load.CPU >= busyLoad
 	})
-	if done = append(done, justRestarted...); len(done) > 0 {
+	done = append(done, justRestarted...)
+	if len(done) > 0 {
 		return done
 	}
 	return candidates
