@@ -352,7 +352,7 @@ func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message)
 			if slices.Contains(v.addresses, at.Addr()) {
 				remedy += ". If that address is a proxy's, advertise the server's own"
 			} else {
-				remedy = fmt.Sprintf("check that %s is the server's address and not a proxy's (--advertise sets it, and a change needs a restart); if it is, %s", at.Addr(), remedy)
+				remedy = fmt.Sprintf("check that %s is the server's address (--advertise sets it, and a change needs a restart); if it is, %s", at.Addr(), remedy)
 			}
 			return fault(remedy, "%s", describeTimeout(err))
 		}
