@@ -67,7 +67,7 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	recent, err := raft.NewLogCache(4*maxBatch, n.store)
+	recent, err := newLogCache(n.store)
 	if err != nil {
 		return err
 	}
