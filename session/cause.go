@@ -26,6 +26,8 @@ const (
 	CauseNoRTP          Cause = "no-rtp"           // no RTP has arrived since the session connected
 	CauseUnknownPackets Cause = "packets-unknown"  // packets match no payload type or SSRC of the offer
 	CauseSilent         Cause = "publisher-silent" // RTP has stopped arriving
+	CauseGaps           Cause = "publisher-gaps"   // media keeps pausing
+	CauseTooSlow        Cause = "publisher-slow"   // media arrives more slowly than it plays
 	CauseNoVideo        Cause = "no-video"         // video was offered, but only audio arrives
 	CauseNoAudio        Cause = "no-audio"         // another protocol announced audio, but only video arrives
 	CauseNoKeyframe     Cause = "no-keyframe"      // the video has no keyframe to start decoding from
@@ -152,6 +154,16 @@ var advice = []Advice{
 		CauseSilent, "The publisher has stopped sending, although the connection is up.",
 		"Check whether the encoder has hung or its sources were removed, then restart it.",
 		"Playback resumes automatically when the publisher sends again.", true,
+	},
+	{
+		CauseGaps, "The publisher's media keeps pausing for half a second or more, so the picture freezes for all viewers.",
+		"Check the encoder's processor load and its connection (OBS: View, Stats). Choose a faster preset, lower the bitrate, or use a cable.",
+		"The problem is at the publisher, not with your connection.", false,
+	},
+	{
+		CauseTooSlow, "The publisher's media arrives more slowly than it plays, so it falls ever further behind.",
+		"The encoder or its connection does not keep up (ffmpeg: speed below 1x). Choose a faster preset, or lower the resolution or the bitrate.",
+		"The problem is at the publisher, not with your connection.", false,
 	},
 	{
 		CauseNoVideo, "Only audio arrives: the announced video is not being sent.",

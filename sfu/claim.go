@@ -70,6 +70,7 @@ type Claim struct {
 	running         atomic.Pointer[[]*Track] // tracks being read; replaced under the room's lock
 	original        atomic.Pointer[Track]    // may be nil; replaced under the room's lock
 	lossMonitor     lossMonitor
+	deliveryMonitor deliveryMonitor
 	keyframeArrived atomic.Bool // an awaited keyframe has arrived
 	spoke           atomic.Bool // see Track.observeVoice
 	layered         atomic.Bool // the claim has simulcast or derived layers to monitor

@@ -2,6 +2,7 @@ package sfu
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,8 @@ type Trouble string
 const (
 	NoRTP          Trouble = "no-rtp"
 	Silent         Trouble = "publisher-silent"
+	Gaps           Trouble = "publisher-gaps"
+	TooSlow        Trouble = "publisher-slow"
 	NoVideo        Trouble = "no-video"
 	NoKeyframe     Trouble = "no-keyframe"
 	BFrames        Trouble = "b-frames"
@@ -228,6 +231,7 @@ func (c *Claim) Diagnose(now time.Time) Trouble {
 	if connected.IsZero() || c.is(claimEnded) || c.isSilenceAllowed(now) {
 		return ""
 	}
+	c.sampleDelivery(now)
 	lastMedia := c.lastMediaTime()
 	switch {
 	case lastMedia.IsZero() && now.Sub(connected) < silenceTimeout:
@@ -264,10 +268,13 @@ func (c *Claim) Diagnose(now time.Time) Trouble {
 			return trouble
 		}
 	}
-	if lossy == "" && slices.ContainsFunc(layers, func(t *Track) bool { return t.diagnostics.profileMismatch.Load() }) {
+	if trouble := cmp.Or(lossy, c.deliveryMonitor.trouble(now)); trouble != "" {
+		return trouble
+	}
+	if slices.ContainsFunc(layers, func(t *Track) bool { return t.diagnostics.profileMismatch.Load() }) {
 		return ProfileDiffers
 	}
-	return lossy
+	return ""
 }
 
 // warnOfMissingReports logs once that a publisher's audio and video both lack sender reports. That

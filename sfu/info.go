@@ -32,7 +32,8 @@ type PublicationInfo struct {
 	Standby                 bool // see Rooms.SetStandby
 	Tracks                  []TrackInfo
 	Viewers                 int
-	Path                    []string // see Relayed; empty for a local publisher
+	GapTime                 time.Duration // total of the interruptions of a local publisher that count for Gaps
+	Path                    []string      // see Relayed; empty for a local publisher
 }
 
 // TrackInfo is a snapshot of a track.
@@ -43,6 +44,8 @@ type TrackInfo struct {
 	Layers []LayerInfo // the publisher's, best first, then the derived ones
 	// Original is nil unless the audio has one. Stats and Layers then measure that.
 	Original *OriginalInfo
+	// KeyframeInterval is the time between the last two keyframes of the best layer; 0 if unknown.
+	KeyframeInterval time.Duration
 }
 
 // TrackStats holds the receive counters of one track.
@@ -151,7 +154,7 @@ func (r *room) publicationInfo(p *publication, now time.Time) PublicationInfo {
 		return info
 	}
 	info.Session, info.Identity, info.Since = c.cfg.Session, c.cfg.Identity, c.startTime()
-	info.Standby = c.isOnStandby()
+	info.Standby, info.GapTime = c.isOnStandby(), c.deliveryMonitor.totalGapTime()
 	if c.relayed != nil {
 		info.Path = c.relayed.Path
 	}
@@ -166,7 +169,7 @@ func (r *room) publicationInfo(p *publication, now time.Time) PublicationInfo {
 		if len(layers) == 0 {
 			continue
 		}
-		track := TrackInfo{Kind: layers[0].cfg.Kind, Codec: layers[0].codecName(), Original: original}
+		track := TrackInfo{Kind: layers[0].cfg.Kind, Codec: layers[0].codecName(), Original: original, KeyframeInterval: layers[0].keyframeInterval()}
 		for _, t := range layers {
 			if !t.cfg.Derived {
 				track.Stats.add(t.measured().recv.stats(now))

@@ -67,10 +67,10 @@ func TestHeadersWithoutKeyframes(t *testing.T) {
 		for n := range uint32(keyframeTimeout / time.Second) {
 			wantTrouble(t, "soon after a keyframe", in.claim.Diagnose(time.Now()), "")
 			time.Sleep(time.Second)
-			in.frame(1+n, pack(s.withHeaders(s.delta)...)...)
+			in.frame((1+n)*90000, pack(s.withHeaders(s.delta)...)...)
 		}
 		wantTrouble(t, "without keyframes", in.claim.Diagnose(time.Now()), NoKeyframe)
-		in.frame(100, pack(s.withHeaders(s.key)...)...)
+		in.frame(uint32(keyframeTimeout/time.Second)*90000+3000, pack(s.withHeaders(s.key)...)...)
 		wantTrouble(t, "with a keyframe", in.claim.Diagnose(time.Now()), "")
 	})
 }

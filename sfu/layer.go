@@ -247,7 +247,8 @@ type gop struct {
 	start    time.Time
 	interval time.Duration // between the last two keyframes; 0 if unknown
 
-	timestamp uint32 // of the last keyframe
+	span      time.Duration // like interval, by their timestamps
+	timestamp uint32        // of the last keyframe
 	next      atomic.Pointer[time.Time]
 }
 
@@ -255,7 +256,8 @@ func (g *gop) onKeyframe(now time.Time, timestamp, clockRate uint32) {
 	if !g.start.IsZero() {
 		g.interval = now.Sub(g.start)
 		// Timestamps predict better than arrivals, because an encoder may begin with a burst.
-		g.next.Store(new(now.Add(rtptime.Duration32(int32(timestamp-g.timestamp), max(1, clockRate)))))
+		g.span = rtptime.Duration32(int32(timestamp-g.timestamp), max(1, clockRate))
+		g.next.Store(new(now.Add(g.span)))
 	}
 	g.start, g.timestamp = now, timestamp
 }

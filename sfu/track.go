@@ -139,6 +139,7 @@ type Track struct {
 	keySeq       uint64     // of the first packet of the last keyframe
 	keyTime      uint32     // its timestamp
 	gop          gop
+	delivery     delivery
 	cache        keyframeCache
 	targets      []target
 	outs         []output // parallel to targets; fan-out iterates over this
@@ -290,6 +291,9 @@ func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 		}
 	}
 	t.mu.Lock()
+	if media {
+		t.delivery.observe(p.Timestamp, t.cfg.Codec.ClockRate, arrived)
+	}
 	t.addRedundancy(p, h.redundant)
 	size, key, ready := len(p.Payload), false, true
 	if t.kind == video {

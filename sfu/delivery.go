@@ -1,0 +1,187 @@
+package sfu
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
+)
+
+// A still screen, a slide show and silence send little, but on time: their timestamps advance as much
+// as the clock. This file finds the interruptions for which that is not so.
+
+const (
+	// minGap is the least time without a frame that viewers notice as a freeze, and minLateness by how
+	// much more than its timestamp explains. Some muxers bundle 350 ms of media.
+	minGap, minLateness = 500 * time.Millisecond, 400 * time.Millisecond
+	// A track is steady once its frames have been at most steadyInterval apart for steadyAfter.
+	steadyInterval, steadyAfter = 125 * time.Millisecond, time.Second
+	// gapMemory is how long a gap counts. Two within that time are a Trouble.
+	gapMemory = 20 * time.Second
+	// maxTimestampJump is the most that timestamps advance beyond the clock, unless they were reset.
+	maxTimestampJump = 10 * time.Second
+
+	// A publisher is too slow if it has fallen behind by slowShare of the time, in both halves of
+	// lagSamples. It counts as that for slowMemory.
+	slowShare, lagSamples, slowMemory = 0.07, 9, 10 * time.Second
+	// The sweeper samples once a second. It is later than maxSampleInterval only if the node has paused.
+	minSampleInterval, maxSampleInterval = 700 * time.Millisecond, 1500 * time.Millisecond
+)
+
+// gap is a time in which a track had no new frame.
+type gap struct {
+	from, to  time.Time
+	isLate    bool // the next frame was due earlier
+	wasSteady bool
+}
+
+// delivery compares the arrival of a track's frames with their timestamps. It is guarded by the track's lock.
+type delivery struct {
+	arrived   time.Time // of the newest frame; zero before the first
+	timestamp uint32
+	steadyFor time.Duration
+	lag       time.Duration // by how much that frame was later than the first
+	leastLag  time.Duration // since the last call of take
+	hasFrames bool          // likewise
+	lastGap   gap
+}
+
+// observe takes each packet with media.
+func (d *delivery) observe(timestamp, clockRate uint32, arrived time.Time) {
+	ticks := int32(timestamp - d.timestamp)
+	if d.arrived.IsZero() {
+		d.arrived, d.timestamp = arrived, timestamp
+		return
+	}
+	if ticks <= 0 && ticks > -int32(clockRate) { // the same frame, or a reordered one
+		return
+	}
+	elapsed, step := arrived.Sub(d.arrived), rtptime.Duration32(ticks, max(1, clockRate))
+	if step < 0 || step > elapsed+maxTimestampJump {
+		step = elapsed
+	}
+	if elapsed >= minGap {
+		d.lastGap = gap{d.arrived, arrived, elapsed-step >= minLateness, d.steadyFor >= steadyAfter}
+	}
+	d.steadyFor += step
+	if step > steadyInterval {
+		d.steadyFor = 0
+	}
+	d.lag += elapsed - step
+	if !d.hasFrames || d.lag < d.leastLag {
+		d.leastLag = d.lag
+	}
+	d.arrived, d.timestamp, d.hasFrames = arrived, timestamp, true
+}
+
+// takeDelivery returns a copy of the track's delivery, and begins a new period.
+func (t *Track) takeDelivery() delivery {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	d := t.delivery
+	t.delivery.hasFrames = false
+	return d
+}
+
+type lagSample struct {
+	at  time.Time
+	lag time.Duration
+}
+
+// deliveryMonitor judges how a local publisher's media arrives.
+type deliveryMonitor struct {
+	mu        sync.Mutex // guards the fields below; viewers' diagnoses call sample too
+	sampled   time.Time
+	track     *Track      // that lags belong to
+	lags      []lagSample // oldest first
+	slowUntil time.Time
+	counted   time.Time    // gaps that ended up to then are counted, or ignored
+	gapEnds   [2]time.Time // of the last two gaps, the newest first
+	gapTime   time.Duration
+}
+
+// sampleDelivery updates the monitor, if that is due. Arrival times on another node include the relay's.
+func (c *Claim) sampleDelivery(now time.Time) {
+	m := &c.deliveryMonitor
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if now.Sub(m.sampled) < minSampleInterval {
+		return
+	}
+	if now.Sub(m.sampled) > maxSampleInterval { // so the publisher is not to blame
+		m.counted, m.lags = now.Add(minGap), m.lags[:0]
+	}
+	m.sampled = now
+	var newest [kinds]*Track
+	for _, t := range *c.running.Load() {
+		isSource := !t.cfg.Derived && !t.numbered && t.measured() == t
+		if other := newest[t.kind]; isSource && (other == nil || t == m.track && t.idleTime(now) < activeWindow || other.idleTime(now) >= activeWindow) {
+			newest[t.kind] = t
+		}
+	}
+	var sound delivery
+	if t := newest[audio]; t != nil {
+		sound = t.takeDelivery()
+	}
+	// With video, the audio may be late only because a muxer waits for the next picture.
+	if t := newest[video]; t != nil {
+		m.observe(t, t.takeDelivery(), sound.lastGap, now)
+	} else if newest[audio] != nil {
+		m.observe(newest[audio], sound, gap{}, now)
+	}
+}
+
+// observe takes the sample of a track, and the last gap of its audio if it is video. m.mu must be held.
+func (m *deliveryMonitor) observe(t *Track, d delivery, ofAudio gap, now time.Time) {
+	// An encoder that skips the time of its pause is not late. But a picture and its sound do not end together by chance.
+	g := d.lastGap
+	isPause := g.wasSteady && ofAudio.wasSteady && g.from.Sub(ofAudio.from).Abs() < minLateness && g.to.Sub(ofAudio.to).Abs() < minLateness
+	if g.to.After(m.counted) && (g.isLate || isPause) {
+		m.counted, m.gapEnds = g.to, [2]time.Time{g.to, m.gapEnds[0]}
+		m.gapTime += g.to.Sub(g.from)
+	}
+	if t != m.track {
+		m.track, m.lags = t, m.lags[:0]
+	}
+	if !d.hasFrames {
+		return
+	}
+	if len(m.lags) == lagSamples {
+		m.lags = slices.Delete(m.lags, 0, 1)
+	}
+	m.lags = append(m.lags, lagSample{now, d.leastLag})
+	if len(m.lags) == lagSamples && fallsBehind(m.lags[0], m.lags[lagSamples/2]) && fallsBehind(m.lags[lagSamples/2], m.lags[lagSamples-1]) {
+		m.slowUntil = now.Add(slowMemory)
+	}
+}
+
+func fallsBehind(from, to lagSample) bool {
+	return float64(to.lag-from.lag) >= slowShare*float64(to.at.Sub(from.at))
+}
+
+// trouble returns Gaps, TooSlow or "".
+func (m *deliveryMonitor) trouble(now time.Time) Trouble {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch last, before := m.gapEnds[0], m.gapEnds[1]; {
+	case now.Sub(last) < gapMemory && last.Sub(before) < gapMemory:
+		return Gaps
+	case now.Before(m.slowUntil):
+		return TooSlow
+	}
+	return ""
+}
+
+func (m *deliveryMonitor) totalGapTime() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.gapTime
+}
+
+// keyframeInterval returns the time between the track's last two keyframes, or 0.
+func (t *Track) keyframeInterval() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(0, t.gop.span)
+}
