@@ -2068,6 +2068,21 @@ paths:
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [recordings], summary: Same as GET, responses: *thumbnail }
     options: *options
+  /v1/rooms/{room}/health:
+    parameters: [{ $ref: "#/components/parameters/room" }]
+    get:
+      tags: [rooms]
+      summary: Show a room's health
+      description: Requires `admin` in the room. Says whether the stream is healthy, and whose fault it is if not.
+      responses: &healthResponses
+        "200":
+          description: The verdict, what the encoder sends, and the last five minutes.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/roomHealth" }
+        default: { $ref: "#/components/responses/problem" }
+    head: { tags: [rooms], summary: Same as GET, responses: *healthResponses }
+    options: *options
   /v1/rooms/{room}/placement:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
@@ -2853,6 +2868,56 @@ components:
         sessions_left: { type: integer }
         plain_publishers: { type: integer, description: Publishers that cannot be asked to reconnect. }
         eta_s: { type: integer, description: Seconds until the deadline. }
+    roomHealth:
+      type: object
+      required: [verdict, evidence, encoder, viewers, history]
+      properties:
+        verdict: { type: string, enum: [good, offline, encoder, node, viewers], description: "`encoder` includes its link. `viewers` needs a poor link for at least one in 20." }
+        evidence: { type: string, description: "What was seen, as a sentence." }
+        remedy: { type: string, description: Omitted if the verdict is `good`. }
+        cause: { type: string, description: "The cause of `session`." }
+        session: { type: string, description: "The publisher that has the problem, if any." }
+        node: { type: string, description: "The node that is overloaded, if any." }
+        encoder:
+          type: [object, "null"]
+          description: The program, or else the first live publication. Null while the room is offline.
+          required: [publication, video, audio]
+          properties:
+            publication: { type: string }
+            protocol: { type: string }
+            video:
+              type: [object, "null"]
+              required: [codec, width, height, fps, bitrate, keyframe_interval_ms]
+              properties:
+                codec: { type: string }
+                width: { type: integer }
+                height: { type: integer }
+                fps: { type: number }
+                bitrate: { type: integer, description: "In bit/s, of all the encoder's layers." }
+                keyframe_interval_ms: { type: integer, description: 0 before the second keyframe. }
+            audio:
+              type: [object, "null"]
+              required: [codec, bitrate]
+              properties:
+                codec: { type: string, description: "As the encoder sends it, before any conversion." }
+                bitrate: { type: integer, description: In bit/s. }
+        viewers:
+          type: object
+          required: [connected, struggling]
+          properties:
+            connected: { type: integer, description: Viewers with a session on any node. HLS has none. }
+            struggling: { type: integer, description: Those whose own link has a problem. }
+        history:
+          type: object
+          description: Up to 300 values, one for each second, oldest first. They begin again when the room moves to another node.
+          required: [end, bitrate, fps, gap_ms, loss, audience]
+          properties:
+            end: { type: [string, "null"], format: date-time, description: The time of the last value. }
+            bitrate: { type: array, items: { type: integer }, description: "The encoder's, in bit/s." }
+            fps: { type: array, items: { type: number } }
+            gap_ms: { type: array, items: { type: integer }, description: The length of an interruption that ended in that second. }
+            loss: { type: array, items: { type: number }, description: "The fraction of a WHIP encoder's packets that was lost, including those that were recovered." }
+            audience: { type: array, items: { type: integer } }
     placement:
       type: object
       required: [owner, epoch, prev, edges, depth]
@@ -3496,7 +3561,7 @@ components:
           description: Why the session ended, or its current problem; null if healthy. `/problems/{cause}` explains each cause.
           enum: [
             offer-unanswered, no-ice, address-private, address-family, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
-            fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-audio, no-keyframe, b-frames, hidden-frames, profile-differs,
+            fingerprint-differs, no-rtp, packets-unknown, publisher-silent, publisher-gaps, publisher-slow, no-video, no-audio, no-keyframe, b-frames, hidden-frames, profile-differs,
             audio-codec, video-codec, stream-malformed, not-live, codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
             closed-by-peer, deleted, replaced, publication-busy, room-ended, kicked, token-expired, token-revoked, too-many-streams, overloaded, drained, superseded, node-lost, internal,
             null]

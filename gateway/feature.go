@@ -37,7 +37,7 @@ func (g *Gateway) openFeatures(context.Context) error {
 		openInFlight, openRecordingSpace, openWorkers, openTranscode, openDVR, openHLS, openMix, openCompose,
 		openIngest, openRTMP, openSRT, openRTSP, openRemotes,
 		openDataChannels, openSpeakers, openModeration, openDirect, openSharing, openRinging,
-		openRollups, openKafka, openParquet, openCollector, openReports,
+		openRollups, openKafka, openParquet, openCollector, openReports, openHealth,
 	} {
 		f, err := open(g)
 		if err != nil {

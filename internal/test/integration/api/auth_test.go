@@ -65,6 +65,8 @@ var requiredToken = map[string]string{
 	"GET /v1/rooms/:room/messages":             "listen-key-1",
 	"HEAD /v1/rooms/:room/messages":            "listen-key-1",
 	"POST /v1/rooms/:room/messages":            "listen-key-1",
+	"GET /v1/rooms/:room/health":               "admin-key-1",
+	"HEAD /v1/rooms/:room/health":              "admin-key-1",
 	"GET /v1/rooms/:room/placement":            "admin-key-1",
 	"HEAD /v1/rooms/:room/placement":           "admin-key-1",
 	"POST /v1/rooms/:room/move":                "admin-key-1",

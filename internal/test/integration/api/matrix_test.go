@@ -104,6 +104,7 @@ var accessMatrix = map[string]string{
 	"DELETE /v1/rooms/:room/me":                               forParticipants,
 	"GET /v1/rooms/:room/messages":                            forParticipants,
 	"POST /v1/rooms/:room/messages":                           forParticipants,
+	"GET /v1/rooms/:room/health":                              forAdmins,
 	"GET /v1/rooms/:room/placement":                           forAdmins,
 	"POST /v1/rooms/:room/move":                               forAdmins,
 	"GET /v1/rooms/:room/recordings":                          forRecorders,

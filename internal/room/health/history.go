@@ -1,0 +1,92 @@
+package health
+
+import (
+	"math"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/room/audience"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// historyLength is five minutes of samples.
+const historyLength = 300
+
+// point is one sample of a room's main publication.
+type point struct {
+	bitrate, audience uint32
+	gapMS             uint32
+	fps, loss         float32
+}
+
+// history holds a room's recent samples.
+type history struct {
+	created time.Time // of the room
+	verdict Verdict   // at the last sample
+
+	points        [historyLength]point
+	count         int // of all samples so far
+	sampled, live time.Time
+	totals        totals
+}
+
+// totals are the counters of a publisher at the last sample.
+type totals struct {
+	session        string
+	expected, lost uint64 // packets; lost includes those that were recovered
+	gapTime        time.Duration
+}
+
+func (h *history) hasExpired(now time.Time) bool {
+	return now.Sub(h.live) > historyLength*sampleInterval
+}
+
+func (h *history) add(info sfu.RoomInfo, now time.Time) {
+	next := point{audience: uint32(audience.Of(info))}
+	if p, ok := mainPublication(info); ok {
+		h.live = now
+		h.measure(p, &next)
+	}
+	h.points[h.count%historyLength], h.sampled = next, now
+	h.count++
+}
+
+func (h *history) measure(p sfu.PublicationInfo, next *point) {
+	before, after := h.totals, totals{session: p.Session, gapTime: p.GapTime}
+	for _, t := range p.Tracks {
+		next.bitrate += uint32(t.Stats.Bitrate)
+		after.expected, after.lost = after.expected+t.Stats.Packets+t.Stats.Lost, after.lost+t.Stats.Lost+t.Stats.Recovered
+	}
+	if t := trackOf(p, "video"); t != nil {
+		next.fps = float32(t.Layers[0].FPS)
+	}
+	h.totals = after
+	if after.session != before.session {
+		return
+	}
+	next.gapMS = uint32(max(0, after.gapTime-before.gapTime).Milliseconds())
+	if after.expected > before.expected && after.lost > before.lost { // totals decrease when a track is removed
+		share := float64(after.lost-before.lost) / float64(after.expected-before.expected)
+		next.loss = float32(min(1, math.Round(share*1000)/1000))
+	}
+}
+
+// seriesView has one value for each second, oldest first.
+type seriesView struct {
+	End      *httpx.Time `json:"end"` // of the last sample
+	Bitrate  []uint32    `json:"bitrate"`
+	FPS      []float32   `json:"fps"`
+	GapMS    []uint32    `json:"gap_ms"`
+	Loss     []float32   `json:"loss"`
+	Audience []uint32    `json:"audience"`
+}
+
+func (h *history) series() seriesView {
+	n := min(h.count, historyLength)
+	s := seriesView{httpx.TimeOrNil(h.sampled), make([]uint32, n), make([]float32, n), make([]uint32, n), make([]float32, n), make([]uint32, n)}
+	for i := range n {
+		p := h.points[(h.count-n+i)%historyLength]
+		s.Bitrate[i], s.FPS[i], s.GapMS[i], s.Loss[i], s.Audience[i] = p.bitrate, p.fps, p.gapMS, p.loss, p.audience
+	}
+	return s
+}

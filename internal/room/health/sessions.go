@@ -1,0 +1,64 @@
+package health
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/sluicemedia/sluice/session"
+)
+
+// sessions sums up the sessions of a room. It is a wire format.
+type sessions struct {
+	Viewers    int
+	Struggling int                  // the viewers whose own link has a problem
+	Publishers map[string]publisher // by session ID
+}
+
+type publisher struct {
+	Protocol string
+	Cause    session.Cause
+}
+
+func (s *sessions) apply(e session.Event) {
+	if e.Role == session.RolePublisher {
+		s.Publishers[e.Session] = publisher{cmp.Or(e.Labels.Protocol, "webrtc"), e.Cause}
+		if e.Type == session.Left {
+			delete(s.Publishers, e.Session)
+		}
+		return
+	}
+	if isLinkProblem(e.CauseBefore) {
+		s.Struggling--
+	}
+	switch {
+	case e.Type == session.Joined:
+		s.Viewers++
+	case e.Type == session.Left:
+		s.Viewers--
+	case isLinkProblem(e.Cause):
+		s.Struggling++
+	}
+}
+
+// isLinkProblem reports whether a viewer's cause comes from its own connection. A lost path usually
+// means that the viewer has left.
+func isLinkProblem(c session.Cause) bool {
+	return c == session.CausePoorLink || c == session.CausePathMTU || c == session.CauseMediaBlocked || c == session.CauseTCPStalled
+}
+
+// total sums up a room on all nodes.
+type total struct {
+	sessions
+
+	overloaded, overload string // the first such node by name, and its sentence
+}
+
+func (t *total) add(f findings, room string) {
+	if f.Overload != "" && (t.overloaded == "" || f.Node < t.overloaded) {
+		t.overloaded, t.overload = f.Node, f.Overload
+	}
+	if s := f.Rooms[room]; s != nil {
+		t.Viewers, t.Struggling = t.Viewers+s.Viewers, t.Struggling+s.Struggling
+		maps.Copy(t.Publishers, s.Publishers)
+	}
+}

@@ -1,0 +1,109 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// Verdict says where a room's stream has a problem.
+type Verdict string
+
+// The verdicts.
+const (
+	Good    Verdict = "good"
+	Offline Verdict = "offline"
+	Encoder Verdict = "encoder" // or its link
+	Node    Verdict = "node"
+	Viewers Verdict = "viewers" // their links
+)
+
+func (v Verdict) affectsAll() bool { return v == Encoder || v == Node }
+
+// strugglingShare is one in how many viewers must struggle. A large audience always has some.
+const strugglingShare = 20
+
+// Judgment is a verdict with its reasons, in the JSON of the API.
+type Judgment struct {
+	Verdict  Verdict       `json:"verdict"`
+	Evidence string        `json:"evidence"`
+	Remedy   string        `json:"remedy,omitempty"`
+	Cause    session.Cause `json:"cause,omitempty"`   // of Session
+	Session  string        `json:"session,omitempty"` // the publisher that has the problem
+	Node     string        `json:"node,omitempty"`    // the one that is overloaded
+}
+
+// judge gives a room its verdict. A node's overload looks like a problem of the encoder, and that like
+// one of the viewers, so they are tested in this order.
+func judge(info sfu.RoomInfo, t total) Judgment {
+	if !info.Live {
+		for _, id := range slices.Sorted(maps.Keys(t.Publishers)) {
+			if cause := t.Publishers[id].Cause; cause != "" {
+				return blamePublisher(Offline, id, cause)
+			}
+		}
+		return Judgment{Verdict: Offline, Evidence: "Nothing is being published.", Remedy: "Start the encoder, or check the room's source."}
+	}
+	if t.overloaded != "" {
+		return Judgment{
+			Verdict: Node, Node: t.overloaded, Evidence: fmt.Sprintf("The node %s %s.", t.overloaded, t.overload),
+			Remedy: "Stop other programs on its machine, transcode fewer rooms, or add a node.",
+		}
+	}
+	for _, p := range programFirst(info) {
+		if cause := t.Publishers[p.Session].Cause; p.Live && isFault(cause, p) {
+			return blamePublisher(Encoder, p.Session, cause)
+		}
+	}
+	if t.Struggling > 0 && t.Struggling*strugglingShare >= t.Viewers {
+		return blameViewers(t.sessions)
+	}
+	return Judgment{Verdict: Good, Evidence: "The stream arrives on time, and reaches its viewers."}
+}
+
+// isFault reports whether a publisher's cause is one. A still screen has no frames, and without audio no packets.
+func isFault(cause session.Cause, p sfu.PublicationInfo) bool {
+	if cause == session.CauseSilent {
+		return trackOf(p, "audio") != nil
+	}
+	if cause == session.CauseNoVideo {
+		return trackOf(p, "video") == nil
+	}
+	return cause != "" && cause != session.CauseMuted
+}
+
+func blamePublisher(verdict Verdict, id string, cause session.Cause) Judgment {
+	advice, _ := cause.Advice() // empty for a cause of a newer node
+	return Judgment{Verdict: verdict, Evidence: advice.Title, Remedy: advice.NextStep(session.RolePublisher), Cause: cause, Session: id}
+}
+
+func blameViewers(s sessions) Judgment {
+	j := Judgment{
+		Verdict: Viewers, Evidence: fmt.Sprintf("The stream arrives on time, but the connections of %d of %d viewers lose packets.", s.Struggling, s.Viewers),
+		Remedy: "Those viewers need a better connection. Transcoding gives them a smaller picture instead.",
+	}
+	if s.Struggling > 1 && 2*s.Struggling > s.Viewers {
+		j.Remedy = "Lower the encoder's bitrate, or turn on transcoding. If the viewers are on different networks, check the node's link."
+	}
+	return j
+}
+
+// programFirst returns a room's publications, beginning with the one that viewers get by default.
+func programFirst(info sfu.RoomInfo) []sfu.PublicationInfo {
+	list := slices.Clone(info.Publications)
+	if i := slices.IndexFunc(list, func(p sfu.PublicationInfo) bool { return p.Name == info.Program }); i > 0 {
+		list[0], list[i] = list[i], list[0]
+	}
+	return list
+}
+
+// trackOf returns a publication's track of a kind, or nil.
+func trackOf(p sfu.PublicationInfo, kind string) *sfu.TrackInfo {
+	if i := slices.IndexFunc(p.Tracks, func(t sfu.TrackInfo) bool { return t.Kind == kind && len(t.Layers) > 0 }); i >= 0 {
+		return &p.Tracks[i]
+	}
+	return nil
+}
