@@ -394,3 +394,15 @@ export interface PhoneSnapshot {
 export interface Call extends PhoneCall {
   version: number;
 }
+
+export interface Health {
+  verdict: 'good' | 'offline' | 'encoder' | 'node' | 'viewers';
+  evidence: string;
+  remedy?: string;
+  cause?: string;
+  encoder: {
+    video: { codec: string; width: number; height: number; fps: number; bitrate: number; keyframe_interval_ms: number } | null;
+    audio: { codec: string; bitrate: number } | null;
+  } | null;
+  history: { end: string | null; bitrate: number[]; fps: number[]; gap_ms: number[]; loss: number[]; audience: number[] };
+}

@@ -63,6 +63,11 @@ export class OperatorAPI extends AdminAPI {
     }
   }
 
+  /** @param {string} room @returns {Promise<API.Health>} */
+  health(room) {
+    return this.send('GET', roomPath(room, 'health'));
+  }
+
   /** @param {string} room @returns {Promise<API.StreamKey & {secret: string}>} */
   createStreamKey(room) {
     return this.send('POST', roomPath(room, 'keys'), { name: 'Encoder' });

@@ -4,6 +4,7 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { DVRCard } from './dvrcard.js';
+import { HealthCard } from './healthcard.js';
 import { admitsAnyone, sharedBase } from './links.js';
 import { Preview } from './preview.js';
 import { RecordingList } from './recordinglist.js';
@@ -26,6 +27,7 @@ export class RoomPage {
   #items;
   #details;
   #preview;
+  #health;
   #dvr;
   #recordings;
   #nextRecordingsAt = 0;
@@ -44,6 +46,7 @@ export class RoomPage {
     this.#items = new RoomItems(this.element, actions);
     this.#details = new RoomDetails(page, this.element, actions);
     this.#preview = new Preview(page, this.#child('.picture'));
+    this.#health = new HealthCard(page, this.#child('.room-health'));
     this.#dvr = new DVRCard(page, this.#child('.room-dvr'), actions);
     this.#recordings = new RecordingList(page.base, this.#child('.recording-list'));
     for (const [selector, href] of [
@@ -78,6 +81,7 @@ export class RoomPage {
     this.#drawPreview(room, status, grants);
     this.#drawSharing(room);
     this.#items.draw(room, status, this.#kind);
+    this.#health.refresh(room, this.#kind); // not awaited
     this.#dvr.refresh(room, this.#kind, grants); // not awaited
     const hasRecordings = !room.e2ee && (grants?.includes('record') ?? true);
     show(this.#child('.room-recordings'), hasRecordings);

@@ -10,6 +10,7 @@ export const STEPS = { minute: 60e3, hour: 3600e3, day: 86400e3 };
 
 const TICK_MINUTES = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720];
 const CLOCK_FORMAT = new Intl.DateTimeFormat(undefined, { timeStyle: 'short' });
+const SECOND_FORMAT = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
 const DAY_FORMAT = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric' });
 const UTC_DAY_FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeZone: 'UTC' });
 const RANGE_FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
@@ -36,7 +37,10 @@ export const lastRun = (starts, step) => starts.slice(Math.max(0, starts.findLas
 export const rangeText = ({ from, to }) => RANGE_FORMAT.formatRange(from, to);
 
 /** Names an interval. The node's days are UTC days. @param {number} start @param {number} step */
-export const intervalText = (start, step) => (step === STEPS.day ? `${UTC_DAY_FORMAT.format(start)} (UTC)` : RANGE_FORMAT.format(start));
+export function intervalText(start, step) {
+  if (step === STEPS.day) return `${UTC_DAY_FORMAT.format(start)} (UTC)`;
+  return (step < STEPS.minute ? SECOND_FORMAT : RANGE_FORMAT).format(start);
+}
 
 /** Formats a time for an input of type datetime-local. @param {number} time */
 export const inputTime = (time) => new Date(time - new Date(time).getTimezoneOffset() * STEPS.minute).toISOString().slice(0, 16);
