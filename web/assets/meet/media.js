@@ -2,7 +2,7 @@
  * The user's camera and microphone in a call: device selection, muting and capture errors.
  * @module
  */
-import { INSECURE, canCapture, capture, noticeForCapture } from '../client/publisher/capture.js';
+import { INSECURE, canCapture, changeCapture, noticeForCapture } from '../client/publisher/capture.js';
 
 const STORAGE_KEY = 'sluice.meet';
 /** The device ID that means no device. */
@@ -88,7 +88,7 @@ export class Media extends EventTarget {
     };
     this.busy = true;
     this.dispatchEvent(new Event('change'));
-    const { stream, notice } = await captureWithFallback(options);
+    const { stream, notice } = await captureWithFallback(options, this.stream);
     if (generation !== this.#generation) { // superseded by a later call
       for (const track of stream.getTracks()) track.stop();
       return;
@@ -133,17 +133,18 @@ export class Media extends EventTarget {
 }
 
 /**
- * @param {import('../client/publisher/capture.js').CaptureOptions} options
+ * @param {import('../client/publisher/capture.js').CaptureOptions} options @param {MediaStream} current
  * @returns {Promise<{stream: MediaStream, notice: import('../client/problem.js').Notice | null}>} the available tracks, and a notice
  *     if any are missing
  */
-async function captureWithFallback(options) {
+async function captureWithFallback(options, current) {
   if (options.source === 'none' && !options.audio) return { stream: new MediaStream(), notice: null };
   if (!canCapture()) return { stream: new MediaStream(), notice: INSECURE };
   let notice = null;
   for (const attempt of captureFallbacks(options)) {
     try {
-      return { stream: await capture(attempt), notice };
+      const { stream, error } = await changeCapture(attempt, current);
+      return { stream, notice: notice ?? (error ? noticeForCapture(error, options.source) : null) };
     } catch (error) {
       notice ??= noticeForCapture(error, options.source);
       const absent = error instanceof Error && ['NotFoundError', 'OverconstrainedError', 'NotReadableError'].includes(error.name);

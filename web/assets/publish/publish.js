@@ -10,7 +10,7 @@
  */
 import { Access } from '../shared/access.js';
 import { AdminAPI } from '../shared/adminapi.js';
-import { INSECURE, LevelMeter, canCapture, canShareScreen, capture, noticeForCapture } from '../client/publisher/capture.js';
+import { INSECURE, LevelMeter, canCapture, canShareScreen, changeCapture, noticeForCapture } from '../client/publisher/capture.js';
 import { Credentials, spareKey } from '../shared/credentials.js';
 import { InviteDialog, canInvite } from '../shared/invites.js';
 import { demandText, layerName } from '../client/layers.js';
@@ -48,7 +48,8 @@ let stream = null;
 /** @type {Publisher | null} */
 let publisher = null;
 let facts = newDiagnostics();
-let captureGeneration = 0; // identifies the latest capture attempt
+let captureGeneration = 0;
+let pendingCaptures = 0; // identifies the latest capture attempt
 let liveSince = 0;
 /** @type {{pc: RTCPeerConnection, report: RTCStatsReport} | null} */
 let previous = null;
@@ -217,22 +218,25 @@ async function recapture() {
     showPlaceholder({ title: 'Nothing to send.', detail: '', next: 'Choose a microphone or a picture.' });
     return false;
   }
-  let newStream;
+  let result;
+  pendingCaptures++;
   try {
-    newStream = await capture(options);
+    result = await changeCapture(options, stream).finally(() => pendingCaptures--);
   } catch (error) {
     note(facts, 'capture', String(error));
     if (generation !== captureGeneration) return false;
+    if (stream?.getVideoTracks()[0]?.readyState === 'ended') onEnded();
     if (!publisher) release();
     showPlaceholder(noticeForCapture(error, options.source), options.source !== 'screen');
     return false;
   }
   if (generation !== captureGeneration) { // superseded by a later call
-    for (const track of newStream.getTracks()) track.stop();
+    for (const track of result.stream.getTracks()) track.stop();
     return false;
   }
-  await useStream(newStream, options.source);
-  return true;
+  await useStream(result.stream, options.source);
+  if (result.error) showPlaceholder(noticeForCapture(result.error, options.source), true);
+  return !result.error;
 }
 
 /** @param {MediaStream} newStream @param {string} source */
@@ -247,7 +251,9 @@ async function useStream(newStream, source) {
   applyMutes();
   await publisher?.setStream(newStream);
   for (const track of old?.getTracks() ?? []) track.stop();
-  newStream.getVideoTracks()[0]?.addEventListener('ended', onEnded);
+  newStream.getVideoTracks()[0]?.addEventListener('ended', () => {
+    if (stream === newStream && pendingCaptures === 0) onEnded(); // iOS ends a camera when another opens
+  });
   listDevices();
 }
 

@@ -33,6 +33,28 @@ export async function capture(options) {
   return options.source === 'screen' ? captureScreen(options) : captureCamera(options);
 }
 
+/**
+ * Like capture, while another stream is open. Many Android phones refuse a second camera, and iOS ends the first.
+ * @param {CaptureOptions} options @param {MediaStream | null} current
+ * @returns {Promise<{stream: MediaStream, error?: unknown}>} with an error, the stream has the previous camera again
+ */
+export async function changeCapture(options, current) {
+  const camera = current?.getVideoTracks().find((track) => track.readyState === 'live' && track.contentHint === 'motion');
+  if (!camera || options.source !== 'camera') return { stream: await capture(options) };
+  const cameraId = camera.getSettings().deviceId ?? '';
+  try {
+    const stream = await capture(options).catch((error) => {
+      if (error?.name !== 'NotReadableError') throw error;
+      camera.stop();
+      return capture(options);
+    });
+    return { stream };
+  } catch (error) {
+    if (camera.readyState === 'live') throw error;
+    return { stream: await capture({ ...options, cameraId }), error };
+  }
+}
+
 /** @param {CaptureOptions} options */
 async function captureCamera(options) {
   const video = options.source === 'camera' && {
