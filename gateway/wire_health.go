@@ -10,7 +10,7 @@ import (
 func openHealth(g *Gateway) (feature, error) {
 	monitor := health.New(health.Config{Node: g.node, RPC: g.rpc, SFU: g.sfu, Load: g.admission.Status, Log: g.log})
 	return feature{
-		run: monitor.Run, onSession: monitor.OnSession,
+		run: monitor.Run, onSession: monitor.OnSession, collect: monitor.Collect,
 		routes: func(locate *api.Locator) []api.Route {
 			return (&control.Health{Locate: locate, Monitor: monitor}).Routes()
 		},

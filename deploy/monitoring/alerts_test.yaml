@@ -442,3 +442,12 @@ tests:
     promql_expr_test:
       - {eval_time: 10m, expr: *firing, exp_samples: []}
       - {eval_time: 11m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceTURNDrops",job="sluice",instance="bad"}', value: 1}]}
+
+  - name: SluiceStreamUnhealthy
+    input_series:
+      - {series: 'sluice_rooms_unhealthy{job="sluice",instance="bad",verdict="encoder"}', values: 1x12}
+      - {series: 'sluice_rooms_unhealthy{job="sluice",instance="good",verdict="encoder"}', values: 0x12}
+      - {series: 'sluice_rooms_unhealthy{job="sluice",instance="good",verdict="viewers"}', values: 1x12}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing, exp_samples: []}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceStreamUnhealthy",job="sluice",instance="bad"}', value: 1}]}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/load"
 	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -192,6 +193,19 @@ func (m *Monitor) sum(room string) total {
 		}
 	}
 	return t
+}
+
+// Collect is a metrics.Source.
+func (m *Monitor) Collect(out metrics.Sink) {
+	counts := map[Verdict]int{}
+	m.mu.Lock()
+	for _, h := range m.rooms {
+		counts[h.verdict]++
+	}
+	m.mu.Unlock()
+	for _, verdict := range []Verdict{Encoder, Node, Viewers} {
+		metrics.Gauge(out, "sluice_rooms_unhealthy", "Live rooms of this node whose stream has a problem, by whose fault it is.", counts[verdict], "verdict", string(verdict))
+	}
 }
 
 // Report returns the health of a room that this node owns, or sfu.ErrRoomNotFound.

@@ -300,3 +300,10 @@ groups:
         annotations:
           summary: "TURN on {{ $labels.instance }} drops over 5% of its packets."
           description: Check the outgoing link and net.core.wmem_max. With few allocations, one slow client can be the cause.
+      - alert: SluiceStreamUnhealthy
+        expr: sluice_rooms_unhealthy{verdict=~"encoder|node"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A room on {{ $labels.instance }} has a problem of its {{ $labels.verdict }}, which affects all its viewers."
+          description: The node's log names the room in the line "room's health changed". The room's page in /admin has the evidence and a remedy.

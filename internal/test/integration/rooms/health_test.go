@@ -149,6 +149,7 @@ func TestHealthOfAnOverloadedNode(t *testing.T) {
 		if got := wantVerdict(t, 15*time.Second, "node", n); got.Node == "" || !log.HasLine("health changed", "verdict=node") {
 			t.Errorf("got %+v, want the node's name and a line in the log:\n%s", got, log.String())
 		}
+		n.WantMetrics(t, `sluice_rooms_unhealthy{verdict="node"} 1`)
 		load.Percent.Store(10)
 		wantVerdict(t, 30*time.Second, "good", n)
 	})
