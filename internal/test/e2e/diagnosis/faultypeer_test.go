@@ -409,7 +409,7 @@ func (p *peer) waitConnected(t *testing.T) *peer {
 }
 
 // startSending sends 30 video and 50 audio frames a second until ctx or the test ends.
-// A nil function disables its track, and a nil frame is skipped.
+// A nil function disables its track, and a nil frame only advances the timestamps, as in DTX.
 func (p *peer) startSending(t *testing.T, ctx context.Context, video, audio func(n int) []byte) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(ctx)
@@ -428,9 +428,7 @@ func (p *peer) startSending(t *testing.T, ctx context.Context, video, audio func
 			defer tick.Stop()
 			for n, startTime := 0, time.Now(); ; {
 				for ; time.Duration(n)*interval <= time.Since(startTime); n++ { // catch up on ticks that a busy machine dropped
-					if data := frame(n); data != nil {
-						_ = track.WriteSample(media.Sample{Data: data, Duration: interval}) // fails once the connection is closed
-					}
+					_ = track.WriteSample(media.Sample{Data: frame(n), Duration: interval}) // fails once the connection is closed
 				}
 				select {
 				case <-ctx.Done():
