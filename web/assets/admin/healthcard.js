@@ -4,6 +4,7 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { Chart } from './chart.js';
+import { bitrateText } from '../client/format.js';
 import { showText } from './widgets.js';
 import { find, setText, show, writeRows } from '../shared/ui.js';
 import { problemText } from '../shared/widgets.js';
@@ -24,8 +25,6 @@ const VERDICTS = {
 
 /** @param {number} n */
 const numberText = (n) => NUMBER_FORMAT.format(n);
-/** @param {number} rate in bit/s */
-const rateText = (rate) => (rate >= 1e6 ? `${numberText(rate / 1e6)} Mbit/s` : `${Math.round(rate / 1e3)} kbit/s`);
 /** @param {number} ms */
 const secondsText = (ms) => `${numberText(ms / SECOND_MS)} s`;
 
@@ -97,10 +96,10 @@ function formatRows({ video, audio }) {
   const rows = [];
   if (video) {
     const size = video.width ? `${video.width}×${video.height}` : '';
-    rows.push(['Video', [video.codec, size, `${Math.round(video.fps)} fps`, rateText(video.bitrate)].filter(Boolean).join(' · ')]);
+    rows.push(['Video', [video.codec, size, `${Math.round(video.fps)} fps`, bitrateText(video.bitrate)].filter(Boolean).join(' · ')]);
     if (video.keyframe_interval_ms) rows.push(['Keyframes', `Every ${secondsText(video.keyframe_interval_ms)}`]);
   }
-  if (audio) rows.push(['Audio', `${audio.codec} · ${rateText(audio.bitrate)}`]);
+  if (audio) rows.push(['Audio', `${audio.codec} · ${bitrateText(audio.bitrate)}`]);
   return rows;
 }
 
