@@ -20,6 +20,7 @@
   video.requestVideoFrameCallback(onFrame);
 
   const outputDelay = async () => {
+    if (!video.srcObject) return 0; // unknown for HLS, so its beeps can only be compared with a control's
     const playout = [...(await pc.getStats()).values()].find(({ type }) => type === 'media-playout');
     return 1000 * playout.totalPlayoutDelay / playout.totalSamplesCount;
   };
@@ -40,5 +41,5 @@
       lastLoud = at;
     }
   };
-  listen(video.srcObject.getAudioTracks()[0]);
+  listen((video.srcObject ?? video.captureStream()).getAudioTracks()[0]);
 })()
