@@ -2,6 +2,7 @@ package frameio
 
 import (
 	"sync"
+	"time"
 
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/memory"
@@ -14,21 +15,26 @@ const (
 	maxAudioQueue = 512 << 10
 	// packetOverhead is the memory that a packet uses besides its payload.
 	packetOverhead = 256
+	// storageLag is how long packets may wait for a reader that stores them, whatever its allowance.
+	// Such a reader polls a few times a second, and what it loses is lost for good.
+	storageLag = 2 * time.Second
 )
 
 // packetQueue is the sfu.Output of a Reader. The track calls it with its lock held, so
 // it does no other work.
 type packetQueue struct {
-	limit   int
-	video   bool
-	ready   chan struct{} // signalled when a frame may be complete; capacity 1
-	account *memory.Account
+	limit     int
+	video     bool
+	ready     chan struct{} // signalled when a frame may be complete; capacity 1
+	account   *memory.Account
+	normalLag time.Duration // does not count as being behind
 
 	mu      sync.Mutex       // guards the fields below
 	packets []*egress.Packet // nil marks a discontinuity
 	head    int              // index of the oldest element
 	size    int
 	last    *egress.Packet // the newest element, even if it was taken
+	dropped time.Duration  // see Reader.TakeDropped
 }
 
 var _ sfu.Output = (*packetQueue)(nil)
@@ -76,7 +82,7 @@ func weight(p *egress.Packet) int {
 // reader that is so far behind needs the newest packets. q.mu must be held.
 func (q *packetQueue) push(p *egress.Packet) {
 	if q.size+weight(p) > q.limit || q.mustDrop() {
-		q.reset()
+		q.drop()
 	}
 	if q.head > len(q.packets)/2 { // reuse the space of the packets that were taken
 		n := copy(q.packets, q.packets[q.head:])
@@ -99,15 +105,26 @@ func (q *packetQueue) push(p *egress.Packet) {
 
 // mustDrop reports whether the reader is further behind than the allowance lets it be. q.mu must be held.
 func (q *packetQueue) mustDrop() bool {
-	if int64(q.size) <= q.account.Allowance() || q.last == nil {
-		return false
+	return int64(q.size) > q.account.Allowance() && q.account.MustDrop(q.size, q.lag()-q.normalLag)
+}
+
+// lag returns the time between the arrivals of the oldest packet and the newest. q.mu must be held.
+func (q *packetQueue) lag() time.Duration {
+	if q.last == nil {
+		return 0
 	}
 	for _, oldest := range q.packets[q.head:] {
 		if oldest != nil {
-			return q.account.MustDrop(q.size, q.last.Arrived.Sub(oldest.Arrived))
+			return q.last.Arrived.Sub(oldest.Arrived)
 		}
 	}
-	return false
+	return 0
+}
+
+// drop is reset for a reader that is too far behind. q.mu must be held.
+func (q *packetQueue) drop() {
+	q.dropped += q.lag()
+	q.reset()
 }
 
 // shrink obeys a lower allowance without waiting for the next packet.
@@ -115,7 +132,7 @@ func (q *packetQueue) shrink() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.mustDrop() {
-		q.reset()
+		q.drop()
 	}
 }
 

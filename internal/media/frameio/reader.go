@@ -100,7 +100,7 @@ func TapForStorage(t *sfu.Track, account *memory.Account, start func() uint64) (
 	if err != nil {
 		return nil, err
 	}
-	r.queue.limit, r.queue.ready = maxVideoQueue, nil
+	r.queue.limit, r.queue.ready, r.queue.normalLag = maxVideoQueue, nil, storageLag
 	r.holdLikeVideo()
 	r.attach(t, sfu.StorageOutput{Output: &r.queue}, start)
 	return r, nil
@@ -239,6 +239,16 @@ func (r *Reader) frame(u frames.Unit) Frame {
 
 // Flush makes the frames that have arrived ready, without waiting for any packet that they lack.
 func (r *Reader) Flush() { r.queue.Hold() }
+
+// TakeDropped returns the duration of the packets that were dropped since the last call, because the
+// Reader was too far behind.
+func (r *Reader) TakeDropped() time.Duration {
+	r.queue.mu.Lock()
+	defer r.queue.mu.Unlock()
+	dropped := r.queue.dropped
+	r.queue.dropped = 0
+	return dropped
+}
 
 // Skip drops everything that has not been read. Video resumes at the next keyframe,
 // which Read requests.

@@ -82,6 +82,8 @@ type Config struct {
 	Earliest time.Time
 	// OnAhead, if set, gets a date that covers all frames so far, whenever that is in the future.
 	OnAhead func(time.Time)
+	// OnDropped, if set, gets the duration of media that was dropped because it was not read in time.
+	OnDropped func(time.Duration)
 
 	Memory *memory.Ledger
 	Log    *slog.Logger
@@ -267,8 +269,13 @@ func (s *segmenter) deliver(ctx context.Context) {
 	if s.generation == "" {
 		return
 	}
+	var dropped time.Duration
 	for in := range s.all {
 		s.inputs.read(in)
+		dropped = max(dropped, in.reader.TakeDropped())
+	}
+	if dropped > 0 && s.cfg.OnDropped != nil {
+		s.cfg.OnDropped(dropped)
 	}
 	now := s.now()
 	s.timeline.advance(now)

@@ -216,6 +216,42 @@ func TestShortageRefusesAGeneration(t *testing.T) {
 	})
 }
 
+// Packets wait for the next poll, which a busy node delays. That is no reason to drop them.
+func TestShortageKeepsARunningGenerationWhole(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		settings := s.cfg.Settings
+		s.cfg.Settings = func() Settings {
+			time.Sleep(pollInterval / 2)
+			return settings()
+		}
+		time.AfterFunc(time.Second, func() { testledger.MakeShort(t, s.cfg.Memory, "demo") })
+		s.store(sender{width: 64, length: incident}, sender{length: incident})
+		s.wantFrames(0, incident)
+	})
+}
+
+func TestDroppedPacketsAreReported(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		const stall = 5 * time.Second
+		var dropped time.Duration
+		s.cfg.OnDropped = func(d time.Duration) { dropped += d }
+		settings, hasStalled := s.cfg.Settings, false
+		s.cfg.Settings = func() Settings {
+			if !hasStalled && time.Since(s.epoch) > time.Second {
+				hasStalled = true
+				testledger.MakeShort(t, s.cfg.Memory, "demo")
+				time.Sleep(stall)
+			}
+			return settings()
+		}
+		s.store(sender{width: 64, length: 2 * stall}, sender{length: 2 * stall})
+		missing := 2*stall - time.Duration(len(s.times(Audio)))*audioInterval
+		if missing < time.Second || (dropped-missing).Abs() > 3*videoInterval {
+			t.Errorf("got %v reported and %v missing, want the same, and over a second", dropped, missing)
+		}
+	})
+}
+
 func TestGenerationEndsWhenTheClockIsSet(t *testing.T) {
 	for step, want := range map[time.Duration]error{time.Second: context.DeadlineExceeded, time.Hour: errEnded, -time.Hour: errEnded} {
 		t.Run(step.String(), func(t *testing.T) {
