@@ -517,7 +517,7 @@ paths:
     delete:
       tags: [hls]
       summary: Erase a room's DVR video
-      description: Requires `record`. Erases everything before `to`, including the segment that contains that time. Any other parameter, a malformed query and a body are refused.
+      description: Requires `record`. Erases everything before `to`, including the segment that contains that time. Running downloads of that video end, and live HLS restarts if `to` is within the last minute. Any other parameter, a malformed query and a body are refused.
       parameters:
         - { name: to, in: query, schema: { type: string }, description: "As for GET: a time without a zone is UTC, and a date includes that day. Default, and at most: now, which includes all video that has been received." }
       responses:
@@ -624,7 +624,7 @@ paths:
       description: |
         The best rendition between `from` and `to`, from the keyframe before `from` up to any change of codec. Gaps between continuous ranges are left out. It needs both times, at most 10 minutes
         apart, or 6 hours with `record`. Requires the same access as `GET /v1/rooms/{room}/dvr`.
-        With fixed times, a clip that no longer grows has an `ETag` and serves one byte range for each request.
+        With fixed times, a clip that no longer grows has an `ETag` and serves one byte range for each request. A running download ends when its client loses access, but not when its token expires.
 
         Send the `ETag` in `If-Range`, because it changes with the content, as when the beginning expires. `Sluice-Range` has the actual
         times. A range that is empty, expired, erased or hidden from the client gets 404, and one that is too long 400. If a node or the

@@ -54,7 +54,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		&control.Invites{Locate: locate, Registry: registry, Access: g.access, Rooms: g.rooms, BaseURL: g.url},
 		&control.StreamKeys{Keys: g.access.StreamKeys, Ingest: g.ingest, BaseURL: g.url},
 		&control.Revocations{Registry: registry, Access: g.access, AuthWebhook: cfg.AuthWebhook != ""},
-		&control.Recordings{Locate: locate, Service: g.record, Signer: g.access.Files, Sources: g.remotes, Log: g.log},
+		&control.Recordings{Locate: locate, Service: g.record, Access: g.access, Sources: g.remotes, Log: g.log},
 		&control.RecordingLinks{Locate: locate, Links: g.access.Links, Service: g.record, BaseURL: g.url},
 		&control.Placement{Locate: locate, Node: g.node, Owner: g.owner, Edges: g.edges, SFU: g.sfu},
 		&control.Cluster{Node: g.node, Proxy: proxy, Roster: g.record.Roster, DVR: g.dvr, Memory: g.memory, Health: g.health, ReloadError: g.reloadError},

@@ -92,7 +92,7 @@ func openHLS(g *Gateway) (feature, error) {
 	g.hls = service
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url, OnSent: g.uplink.CountDownload}
 	handlers.OnViewer = func(room string, client netip.Addr) { g.audience.AddAddress(room, client) } // openReports runs later
-	past := &hlsapi.Past{Live: handlers, Service: g.dvr, Memory: g.memory}
+	past := &hlsapi.Past{Live: handlers, Access: g.access, Service: g.dvr, Memory: g.memory}
 	return feature{
 		run: service.Run, close: service.Close, apply: service.Apply, collect: handlers.Collect, sentBytes: handlers.SentBytes,
 		routes: func(*api.Locator) []api.Route { return append(handlers.Routes(), past.Routes()...) },

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
-	"strconv"
 
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/record"
@@ -21,11 +19,6 @@ const compositePart = -1
 type compositeView struct {
 	recording.Composite
 	URL string `json:"url,omitempty"` // signed, like that of a part
-}
-
-// recorderOrSignedComposite is recorderOrSigned for the composite.
-func recorderOrSignedComposite(a *access.Authority, r *api.Request) error {
-	return authorizeFile(a, r, strconv.Itoa(compositePart))
 }
 
 func serveComposite(w http.ResponseWriter, r *api.Request, found record.Found) error {

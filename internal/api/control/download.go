@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -21,6 +22,21 @@ func serveFile(w http.ResponseWriter, r *api.Request, found record.Found) error 
 
 func serveThumbnail(w http.ResponseWriter, r *api.Request, found record.Found) error {
 	return servePart(w, r, found.Source.Thumbnail)
+}
+
+// whileAllowed ends a download when its token is revoked or its recording is deleted. It outlasts
+// the expiry of its token or URL, and the end of its link.
+func (h *Recordings) whileAllowed(serve recordingHandler) recordingHandler {
+	return func(w http.ResponseWriter, r *api.Request, found record.Found) error {
+		isRevoked := func() bool {
+			if r.Signed {
+				return h.Access.Files.IsTokenRevoked(r.URL.Query(), r.Param("recording"), signedPart(r))
+			}
+			caller, err := h.Access.CheckAgain(r.Caller)
+			return err != nil || !allowsRoomOrAll(caller, found.Room, auth.Record)
+		}
+		return serve(httpx.WhileAllowed(w, func() bool { return !isRevoked() && !h.Service.IsDeleted(r.Context(), found) }), r, found)
+	}
 }
 
 // servePart sends a file of the path's part, or a range of it (RFC 9110 section 14).

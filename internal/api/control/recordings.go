@@ -27,7 +27,7 @@ import (
 type Recordings struct {
 	Locate  *api.Locator
 	Service *record.Service
-	Signer  *access.FileKeys
+	Access  *access.Authority
 	Sources *remote.Service
 	Log     *slog.Logger
 }
@@ -37,16 +37,19 @@ func (h *Recordings) Routes() []api.Route {
 	const inRoom, byID = "/v1/rooms/:room/recordings", "/v1/recordings/:recording"
 	tenantOf := func(room string) string { return dvrseries.TenantOf(h.Locate.Node.Registry, room) }
 	downloads := newDownloadLimiter(resource.FileLimit()/8, tenantOf) // half of what connections leave
+	download := func(serve recordingHandler) api.Handler {
+		return h.withRecording(downloads.limit(h.whileAllowed(serve)))
+	}
 	return []api.Route{
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
 		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
 		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.CurrentOrOperator, DeletesVideo: true},
 		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop), Consistency: api.PreferCurrent},
-		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: h.withRecording(downloads.limit(serveFile))},
-		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: h.withRecording(downloads.limit(serveFile))},
-		{Method: "GET", Path: byID + "/thumbnails/:part", Auth: recorderOrSigned, Handler: h.withRecording(downloads.limit(serveThumbnail))},
-		{Method: "GET", Path: byID + "/composite", Auth: recorderOrSignedComposite, Handler: h.withRecording(downloads.limit(serveComposite))},
+		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: download(serveFile)},
+		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: download(serveFile)},
+		{Method: "GET", Path: byID + "/thumbnails/:part", Auth: recorderOrSigned, Handler: download(serveThumbnail)},
+		{Method: "GET", Path: byID + "/composite", Auth: recorderOrSigned, Handler: download(serveComposite)},
 		{Method: "POST", Path: byID + "/composite", Auth: api.InSomeRoom(auth.Record), Handler: h.withRecording(h.compose), Accepts: api.JSON, Consistency: api.Local},
 	}
 }
@@ -54,13 +57,8 @@ func (h *Recordings) Routes() []api.Route {
 // recorderOrSigned accepts a URL that is signed for the path's part, or a caller that may
 // record some room. withRecording checks the room.
 func recorderOrSigned(a *access.Authority, r *api.Request) error {
-	return authorizeFile(a, r, r.Param("part"))
-}
-
-// authorizeFile is recorderOrSigned for a given part.
-func authorizeFile(a *access.Authority, r *api.Request, part string) error {
 	query := r.URL.Query()
-	r.Signed = a.Files.Valid(r.Context(), query, r.Param("recording"), part)
+	r.Signed = a.Files.Valid(r.Context(), query, r.Param("recording"), signedPart(r))
 	if r.Signed {
 		return nil
 	}
@@ -68,6 +66,14 @@ func authorizeFile(a *access.Authority, r *api.Request, part string) error {
 		return problem.Newf("unauthorized", "This URL has expired or is incomplete, or its link was revoked. Open the recording's page again, or ask for a new link.")
 	}
 	return api.InSomeRoom(auth.Record)(a, r)
+}
+
+// signedPart returns the part for which the URL of a request must be signed.
+func signedPart(r *api.Request) string {
+	if strings.HasSuffix(r.URL.Path, "/"+r.Param("recording")+"/composite") {
+		return strconv.Itoa(compositePart)
+	}
+	return r.Param("part")
 }
 
 type recordingHandler func(http.ResponseWriter, *api.Request, record.Found) error
@@ -138,7 +144,7 @@ func (h *Recordings) viewer(r *api.Request) func(recording.Manifest) recordingVi
 		view := recordingView{Manifest: m, Parts: []partView{}}
 		sign := func(part int) (query string) {
 			if signErr == nil {
-				query, signErr = h.Signer.Sign(ctx, r.Caller, m.Room, m.ID, part)
+				query, signErr = h.Access.Files.Sign(ctx, r.Caller, m.Room, m.ID, part)
 				if signErr != nil {
 					h.Log.Warn("recording URLs cannot be signed and need a token", "err", signErr)
 				}

@@ -66,12 +66,32 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 		return unlessGone(r, err)
 	}
 	defer httpx.AbortWrites(ctx, w)()
+	out = httpx.WhileAllowed(out, func() bool { return h.stillAllows(w, p, clip) })
 	if err := sendClip(&clipWriter{ResponseWriter: countingWriter{out, h.Live, r.Subnet()}, place: place}, p, clip); err != nil {
 		w.Header().Del("Content-Disposition") // the problem is sent if nothing has been
 		w.Header().Del("ETag")
 		return unlessGone(r, err)
 	}
 	return nil
+}
+
+// stillAllows reports whether the caller of a running download still sees all that it saw, and
+// nothing of its clip has been erased.
+func (h *Past) stillAllows(w http.ResponseWriter, p pastRequest, clip *dvr.Clip) bool {
+	caller, err := h.Access.CheckAgain(p.Caller)
+	if err != nil {
+		return false
+	}
+	again := *p.Request
+	again.Caller = caller
+	current, _, err := h.admit(w, &again)
+	if err != nil {
+		return false
+	}
+	defer current.meter.close()
+	before, after := p.room.DVR, current.room.DVR
+	isErased := !after.Started.Equal(before.Started) || after.Erased.After(before.Erased) && after.Erased.After(clip.From)
+	return !isErased && current.sight.Covers(p.sight)
 }
 
 // sendClip sends a clip, or the requested bytes of one whose URL keeps its content.

@@ -31,6 +31,7 @@ var errDVROff = problem.New("dvr-off")
 // request is authorized.
 type Past struct {
 	Live    *Handlers
+	Access  *access.Authority
 	Service *dvr.Service
 	Memory  *memory.Ledger
 

@@ -31,6 +31,11 @@ func (s Sight) includes(a Audience) bool {
 	return a == Public && s.Public || a == Private && s.Private || a == Locked && s.Locked
 }
 
+// Covers reports whether s includes all that other does.
+func (s Sight) Covers(other Sight) bool {
+	return (s.Public || !other.Public) && (s.Private || !other.Private) && (s.Locked || !other.Locked)
+}
+
 // View is a room's past as one request may see it. The errors of its methods are problems, or
 // those of their context and of charge.
 type View struct {

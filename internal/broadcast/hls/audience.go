@@ -2,6 +2,7 @@ package hls
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/node/problem"
@@ -61,8 +62,13 @@ func (a audience) covers(other audience) bool {
 	return a.publicHere == other.publicHere && (a.public || !other.public) && a.storage == other.storage
 }
 
+// erasesLiveMedia reports whether a change of a room erases video that its live playlists may still list.
+func erasesLiveMedia(before, after cluster.Room) bool {
+	return before.DVR != nil && after.DVR != nil && after.DVR.Erased.After(before.DVR.Erased) && time.Since(after.DVR.Erased) < mediaLifetime
+}
+
 // noteAudience marks a stream whose room may have been private since it began, even if that
-// is over by the time of the next request.
+// is over by the time of the next request, and one that has erased video.
 func (o *origin) noteAudience(before, after cluster.Room) {
 	st := o.lookup(before.Name)
 	if st == nil {
@@ -73,7 +79,7 @@ func (o *origin) noteAudience(before, after cluster.Room) {
 		return (!st.audience.public || o.cfg.IsPublic(r)) && storageOf(r) == st.audience.storage
 	}
 	mayHaveEarlierKeyframe := st.audience.public && !o.cfg.IsPublic(before) || st.audience.dvr != 0 && before.Locked && !st.audience.locked
-	if suits(before) && !suits(after) || mayHaveEarlierKeyframe {
+	if suits(before) && !suits(after) || mayHaveEarlierKeyframe || erasesLiveMedia(before, after) {
 		st.outdated.Store(true)
 	}
 }

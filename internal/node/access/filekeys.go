@@ -80,34 +80,57 @@ func (f *FileKeys) sign(ctx context.Context, owner fileOwner, recording string, 
 // Valid reports whether a query from Sign grants access to the part now.
 func (f *FileKeys) Valid(ctx context.Context, query url.Values, recording, part string) bool {
 	until, err := strconv.ParseInt(query.Get("until"), 10, 64)
-	key, keyErr := base64.RawURLEncoding.Strict().DecodeString(query.Get("key"))
-	if err != nil || keyErr != nil || time.Now().After(time.Unix(until, 0)) {
+	if err != nil || time.Now().After(time.Unix(until, 0)) {
 		return false
+	}
+	owner, genuine := f.open(query, recording, part)
+	switch {
+	case owner == nil:
+		return genuine
+	case owner.Link != "":
+		return f.authority.holds(ctx, func() bool {
+			_, exists := f.authority.Links.get(recording, owner.Link)
+			return exists
+		})
+	}
+	return f.mayRecord(owner)
+}
+
+// IsTokenRevoked reports whether the token that obtained a query has lost its access to the part.
+func (f *FileKeys) IsTokenRevoked(query url.Values, recording, part string) bool {
+	owner, _ := f.open(query, recording, part)
+	return owner != nil && owner.Link == "" && !f.mayRecord(owner)
+}
+
+// open checks the key of a query. A plain MAC is genuine, but has no owner.
+func (f *FileKeys) open(query url.Values, recording, part string) (_ *fileOwner, genuine bool) {
+	key, err := base64.RawURLEncoding.Strict().DecodeString(query.Get("key"))
+	if err != nil {
+		return nil, false
 	}
 	file := recording + "/" + part + "/" + query.Get("until")
 	for _, k := range f.authority.keys.list() {
 		if hmac.Equal(key, mac(mac(k.Secret, plainFileLabel), file)) {
-			return true
+			return nil, true
 		}
 		var owner fileOwner
 		if unseal(k.Secret, file, key, &owner) {
-			if owner.Link != "" {
-				return f.authority.holds(ctx, func() bool {
-					_, exists := f.authority.Links.get(recording, owner.Link)
-					return exists
-				})
-			}
-			p := Principal{lineage: lineage{Static: owner.Static}}
-			p.TokenID, p.Identity, p.Issued, p.Expires = owner.TokenID, owner.Identity, owner.Issued, owner.Expires
-			p.Grants = p.claims(owner.Room, []auth.Grant{auth.Record}).Grants()
-			if owner.Operator {
-				p.Grants = p.claims("*", []auth.Grant{auth.Admin, auth.Record}).Grants()
-			}
-			p, err := f.authority.Check(p)
-			return err == nil && p.Allows(owner.Room, auth.Record)
+			return &owner, true
 		}
 	}
-	return false
+	return nil, false
+}
+
+// mayRecord reports whether the token that a key describes still has the grant record.
+func (f *FileKeys) mayRecord(owner *fileOwner) bool {
+	p := Principal{lineage: lineage{Static: owner.Static}}
+	p.TokenID, p.Identity, p.Issued, p.Expires = owner.TokenID, owner.Identity, owner.Issued, owner.Expires
+	p.Grants = p.claims(owner.Room, []auth.Grant{auth.Record}).Grants()
+	if owner.Operator {
+		p.Grants = p.claims("*", []auth.Grant{auth.Admin, auth.Record}).Grants()
+	}
+	p, err := f.authority.Check(p)
+	return err == nil && p.Allows(owner.Room, auth.Record)
 }
 
 // seal encrypts content as JSON and binds it to a resource. It is deterministic: the

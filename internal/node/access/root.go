@@ -42,6 +42,15 @@ func (a *Authority) Check(p Principal) (Principal, error) {
 	return a.revoked.restrict(p)
 }
 
+// CheckAgain is Check for the caller of a running request, which may have needed no credentials.
+// A token that has expired since is accepted.
+func (a *Authority) CheckAgain(p Principal) (Principal, error) {
+	if p.Public || !a.Enabled() && !p.Joined {
+		return p, nil
+	}
+	return a.Check(p)
+}
+
 // checkCurrent is Check for a credential that another node may have just issued.
 func (a *Authority) checkCurrent(ctx context.Context, p Principal) (checked Principal, err error) {
 	_, stale := a.evaluate(ctx, func() bool {

@@ -99,6 +99,18 @@ func (s *Service) FindLocal(ctx context.Context, id string) (_ Found, ok bool) {
 	return Found{m, s.Archive}, err == nil
 }
 
+// IsDeleted reports whether a recording that was found is known to exist no longer, on any node or in the store.
+func (s *Service) IsDeleted(ctx context.Context, found Found) bool {
+	if _, err := s.Archive.Info(found.ID); err == nil {
+		return false
+	}
+	if catalog, isStored := found.Source.(*recording.Catalog); isStored {
+		return catalog.IsGone(found.ID)
+	}
+	_, _, err := s.FindElsewhere(ctx, found.ID)
+	return errors.Is(err, recording.ErrNotFound)
+}
+
 // FindElsewhere looks for a recording that FindLocal did not find. It returns the node
 // that has it, or else the recording in the store. The error is recording.ErrNotFound
 // only if every node that may have it has responded, and otherwise noderpc.ErrUnreachable.

@@ -248,3 +248,31 @@ func TestTrailingSlashErasesNothing(t *testing.T) {
 		}
 	})
 }
+
+// Live HLS lists about half a minute. Erasing older video must not interrupt it.
+func TestErasureCoversLiveHLS(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.WithDVR)
+		n.CreateRoom(t, "", dvrRoom)
+		room, video := fixture.Room{T: t, Node: n}, fixture.NumberedVideo(0)
+		fixture.HLSPublish(t, n, "demo", "", video)
+		time.Sleep(2 * time.Second)
+		before := fixture.HLSOpen(t, n)
+		time.Sleep(10 * time.Second)
+		room.Call("", http.MethodDelete, fixture.DVRList+"?to=2m", "", "")
+		time.Sleep(time.Second)
+		if got := fixture.HLSOpen(t, n).Path; got != before.Path {
+			t.Errorf("got the playlist %s after an erasure of older video, want %s", got, before.Path)
+		}
+
+		erased := video.Sent()
+		room.Call("", http.MethodDelete, fixture.DVRList, "", "")
+		time.Sleep(time.Second)
+		fixture.HLSOpen(t, n)
+		time.Sleep(10 * time.Second)
+		if frames := fixture.FrameNumbers(fixture.DVRLoad(t, n, fixture.HLSOpen(t, n).Path).Media(t, n)); len(frames) == 0 || frames[0] < erased {
+			t.Errorf("got the frames %v, want only those after %d", runs(frames), erased)
+		}
+	})
+}
