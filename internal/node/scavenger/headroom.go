@@ -11,7 +11,8 @@ const (
 	// minHeadroom is the growth in bytes below which more collections would save too little.
 	minHeadroom = 32 << 20
 	// headroomPerScan is the growth that each scannable byte earns, because the cost of a collection follows those.
-	headroomPerScan = 3
+	// Three fifths of a heap of viewers are scannable, and about a quarter of a heap of stored streams.
+	headroomPerScan = 2
 )
 
 // headroom collects garbage sooner in a large heap of media, which has few pointers and is cheap

@@ -24,7 +24,8 @@ func TestHeadroom(t *testing.T) { // not parallel: the setting is process-wide
 	r := newHeadroom()
 	check(r, "a small heap", heapStats{live: 20 << 20, scannable: 2 << 20}, 100)
 	check(r, "a heap of media", media, 50)
-	check(r, "a heap of sessions", heapStats{live: 200 << 20, scannable: 80 << 20}, 100)
+	check(r, "a heap of stored streams", heapStats{live: 200 << 20, scannable: 55 << 20}, 50)
+	check(r, "a heap of sessions", heapStats{live: 200 << 20, scannable: 120 << 20}, 100)
 	debug.SetGCPercent(400)
 	check(r, "the program has chosen", media, 400)
 }
