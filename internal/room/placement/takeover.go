@@ -17,7 +17,7 @@ import (
 // was declared dead. Closing it would make a suspected failure a real one.
 
 // displacedInterval is how often this node asks whether its publishers in other nodes' rooms are still in use.
-const displacedInterval = 5 * time.Second
+const displacedInterval = 2500 * time.Millisecond
 
 // offerPublishers asks a room's owner to pull the local publishers. If the owner took the room while this
 // node was absent, it first closes those whose names have another publisher there.
@@ -25,7 +25,7 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 	name, wasTakenOver := owner.Room, o.wasTakenOver(owner.Room)
 	var err error
 	if wasTakenOver {
-		err = o.closeDisplaced(ctx, name, owner.Node, session.CauseSuperseded)
+		err = o.closeDisplaced(ctx, name, owner.Node, session.CauseSuperseded, func(string) bool { return true })
 	}
 	hasPublishers := len(room.Publishers(o.sessions, name)) > 0
 	if err == nil && hasPublishers {
@@ -51,8 +51,9 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 }
 
 // closeDisplaced ends the local publishers whose names have another live publisher on the room's
-// owner, and waits for their end. Otherwise one name would have two publishers.
-func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause session.Cause) error {
+// owner, and waits for their end. Otherwise one name would have two publishers. isDue is called with
+// the public ID of each, and spares it by returning false.
+func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause session.Cause, isDue func(id string) bool) error {
 	publishers := room.Publishers(o.sessions, name)
 	if len(publishers) == 0 {
 		return nil
@@ -68,7 +69,7 @@ func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause se
 		isTaken := i >= 0 && slices.ContainsFunc(remote.Publications, func(p sfu.PublicationInfo) bool {
 			return p.Name == local.Publications[i].Name && p.Live && !o.node.IsLocalSession(p.Session)
 		})
-		if !isTaken {
+		if !isTaken || !isDue(id) {
 			continue
 		}
 		o.log.Warn("publisher closed: its name has another publisher on the room's owner", "room", name, "session", id, "node", owner)
@@ -83,13 +84,22 @@ func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause se
 }
 
 // watchDisplaced closes the local publishers that the owners of their rooms have replaced, until ctx is done.
+// It spares each for one round, because a client that has moved closes its old session itself, and would
+// otherwise report it as lost.
 func (o *Owner) watchDisplaced(ctx context.Context) {
+	var spared map[string]bool
 	for o.node.Clustered() && retry.Sleep(ctx, displacedInterval) == nil {
+		found := map[string]bool{}
+		isDue := func(id string) bool {
+			found[id] = true
+			return spared[id]
+		}
 		for _, name := range o.owned.transferredRooms() {
 			if owner, remote := o.node.RemoteOwner(name); remote {
-				_ = o.closeDisplaced(ctx, name, owner, session.CauseReplaced) // the next round asks again
+				_ = o.closeDisplaced(ctx, name, owner, session.CauseReplaced, isDue) // the next round asks again
 			}
 		}
+		spared = found
 	}
 }
 

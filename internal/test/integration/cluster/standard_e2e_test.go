@@ -206,6 +206,29 @@ func TestReturningNodeClosesOnlyPublishersWhoseNamesAreTaken(t *testing.T) {
 	})
 }
 
+// A publisher that moves closes its old session itself. If the node is faster, the client takes that for a loss.
+func TestReplacedPublisherHasTimeToLeave(t *testing.T) {
+	t.Parallel()
+	for delay := time.Duration(0); delay < 5*time.Second; delay += time.Second / 2 {
+		sim.Run(t, func(t *testing.T) {
+			c, vp8 := startBalancedCluster(t, 3), fixture.CodecNamed(t, "VP8")
+			isConnected := func() bool { return len(c.nodes[0].Sessions().List()) > 0 }
+			c.claim(0, "room")
+			gatewaytest.Publish(t, c.url, "room", 30, vp8)
+			heal := c.takeOver("room")
+			heal()
+			fixture.WaitPublications(t, c.nodes[1], "room", 1)
+			time.Sleep(delay)
+			gatewaytest.Publish(t, c.url, "room", 30, vp8)
+			time.Sleep(2 * time.Second)
+			if !isConnected() {
+				t.Errorf("replaced after %v: the old session has ended within 2 s", delay)
+			}
+			testwait.Eventually(t, "the old session ends", func() bool { return !isConnected() })
+		})
+	}
+}
+
 func TestRoomIsRecordedOnceAfterATakeover(t *testing.T) {
 	t.Parallel()
 	for name, settings := range map[string]string{"auto": `{"name":"demo","record":"auto"}`, "manual": `{"name":"demo"}`} {
