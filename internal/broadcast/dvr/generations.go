@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/broadcast/dvr/segmenter"
 	"github.com/sluicemedia/sluice/internal/media/playout"
@@ -73,7 +71,7 @@ func (gs *generations) run(ctx context.Context, name string) (err error) {
 	if g == nil {
 		return nil
 	}
-	warning := rate.Sometimes{Interval: time.Minute}
+	var warned time.Time
 	g.handover, err = segmenter.Run(running, segmenter.Config{
 		Room: name, Rooms: gs.cfg.Rooms, Transcoder: gs.cfg.Transcoder, Memory: gs.cfg.Memory, Log: gs.cfg.Log,
 		AAC: gs.cfg.AAC, KeepsOpus: gs.cfg.KeepsOpus, Silenced: &gs.silenced,
@@ -82,9 +80,10 @@ func (gs *generations) run(ctx context.Context, name string) (err error) {
 		Earliest: gs.earliestDate(name), OnAhead: func(date time.Time) { gs.noteAhead(name, date) },
 		OnDropped: func(d time.Duration) {
 			gs.writers.lost.add(CauseOverloaded, d)
-			warning.Do(func() {
+			if time.Since(warned) >= time.Minute {
+				warned = time.Now()
 				gs.cfg.Log.Warn("DVR media was dropped, because the node is busy and short of memory", "room", name, "duration", d.Round(time.Millisecond).String())
-			})
+			}
 		},
 		OpenSink: func(id string) segmenter.Sink {
 			return gs.writers.openSink(g.series, stream{g.audience, id}, g.allows)
