@@ -40,17 +40,21 @@ func afterPause(v gatewaytest.Viewing) gatewaytest.Viewing {
 	return v
 }
 
+// isSendingKeyframe reports whether a regular keyframe of the encoders is on its way to the viewers.
+func (w *simulation) isSendingKeyframe() bool { return time.Since(w.epoch)%(2*second) < 100*ms }
+
 func TestDownAndUp(t *testing.T) {
+	const longestFreeze = 800 * ms
 	for _, c := range []struct {
 		fast, slow    int
 		queue, freeze time.Duration
 		layer         int
 	}{
 		{5000, 800, 200 * ms, 500 * ms, middle},
-		{3000, 500, 200 * ms, 800 * ms, low},
-		{5000, 2200, 200 * ms, 800 * ms, middle},
-		{5000, 800, 60 * ms, 800 * ms, middle},
-		{5000, 800, 2 * second, 800 * ms, middle},
+		{3000, 500, 200 * ms, longestFreeze, low},
+		{5000, 2200, 200 * ms, longestFreeze, middle},
+		{5000, 800, 60 * ms, longestFreeze, middle},
+		{5000, 800, 2 * second, longestFreeze, middle},
 	} {
 		for phase := range time.Duration(testwait.Size(1, 8)) { // vary the phase of keyframes and feedback
 			t.Run(fmt.Sprint(c.fast, c.slow, c.queue), func(t *testing.T) {
@@ -58,8 +62,13 @@ func TestDownAndUp(t *testing.T) {
 					link := constrained(c.slow)
 					link.Queue = c.queue
 					v := w.addViewer(constrained(c.fast))
-					v.watch(5*second + phase*237*ms)
-					w.want("down", v.watchOver(link, 20*second+phase*300*ms), 2*second+c.queue/2, c.freeze, high, c.layer)
+					before, freeze := v.watch(5*second+phase*237*ms), c.freeze
+					if w.isSendingKeyframe() { // it fills the queue alone, so no more of its layer arrives
+						freeze = longestFreeze
+					}
+					down := v.watchOver(link, 20*second+phase*300*ms)
+					down.Frames = append(before.Frames[len(before.Frames)-1:], down.Frames...) // what was on the screen
+					w.want("down", down, 2*second+c.queue/2, freeze, high, c.layer)
 					if r := v.reception(); r.Estimate < int64(c.slow)*800 || r.Estimate > int64(c.slow)*1100 || w.rooms.Stats().Lowered != 1 {
 						w.Errorf("got %+v and %+v", r, w.rooms.Stats())
 					}
