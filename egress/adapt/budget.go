@@ -97,7 +97,7 @@ func (b *Budget) Step(m *Member, in *Input) (changed bool) {
 		b.alarm.raise(found, &m.estimator, in.Now)
 		changed = b.down(in.Now)
 	case !b.stale:
-		b.up(m, in.Now)
+		b.up(m, in)
 	}
 	if b.stale {
 		changed = b.divide(in.Now, limit{}) || changed
@@ -160,10 +160,12 @@ func (b *Budget) setKnown(rate int64, now time.Duration, constrained bool) {
 
 // up starts a series of probes on m if someone lacks bandwidth, and lifts the limit once
 // nobody has for a while.
-func (b *Budget) up(m *Member, now time.Duration) {
+func (b *Budget) up(m *Member, in *Input) {
 	if !b.limited {
 		return
 	}
+	b.prober.awaitEmptyQueue(in, &m.estimator)
+	now := in.Now
 	sending, best := b.videoRates()
 	goal := percent(best, overshoot) + b.audio
 	switch lacking := slices.ContainsFunc(b.members, func(o *Member) bool { return o.position() > 0 }); {

@@ -41,6 +41,12 @@ type participant struct {
 // priority, with audio, under the given budget key. The seed shifts keyframes and feedback.
 func simulateCall(t *testing.T, seed uint64, key string, link gatewaytest.Impairment, priorities []int, test func(*participant)) {
 	t.Helper()
+	simulateCallWith(t, seed, sfu.SubscriptionConfig{Budget: key}, link, priorities, test)
+}
+
+// simulateCallWith is simulateCall with a configuration for every tile.
+func simulateCallWith(t *testing.T, seed uint64, cfg sfu.SubscriptionConfig, link gatewaytest.Impairment, priorities []int, test func(*participant)) {
+	t.Helper()
 	simulate(t, nil, func(w *simulation) {
 		p := &participant{simulation: w, link: gatewaytest.NewDirection(seed, nil), rng: rand.New(rand.NewPCG(seed, 1))}
 		w.Cleanup(p.link.Close)
@@ -50,7 +56,8 @@ func simulateCall(t *testing.T, seed uint64, key string, link gatewaytest.Impair
 		}
 		sleep(2 * second)
 		for i, priority := range priorities {
-			p.open(fmt.Sprint("p", i), sfu.SubscriptionConfig{Budget: key, Steering: sfu.Steering{Priority: priority}}, link)
+			cfg.Steering.Priority = priority
+			p.open(fmt.Sprint("p", i), cfg, link)
 			p.wait(50 * ms)
 		}
 		test(p)

@@ -23,6 +23,7 @@ type alarm struct {
 	at    time.Duration // when it was first raised
 	since time.Duration // when the link was known to be full
 	queue time.Duration
+	busy  time.Duration // for how long the queue has been standing
 }
 
 // raise adds what an estimator has found, if anything.
@@ -37,6 +38,7 @@ func (a *alarm) raise(found limit, e *estimator, now time.Duration) {
 		}
 	}
 	a.overflow, a.queue = a.overflow || found.overflow, max(a.queue, e.queue)
+	a.busy = max(a.busy, e.busyFor(now))
 }
 
 // arrivalLog holds a member's totals after each of its last reports, the newest first.
@@ -90,7 +92,8 @@ func (b *Budget) down(now time.Duration) (changed bool) {
 	if sending == 0 {
 		return false
 	}
-	if b.fullLast == 0 || now-max(b.fullLast, b.settled) > pauseAfter {
+	// The link has been full all along if the queue of the last alarm has not drained.
+	if b.fullLast == 0 || now-found.busy-max(b.fullLast, b.settled) > pauseAfter {
 		b.full = now
 	}
 	b.fullLast = now

@@ -263,9 +263,7 @@ func (c *Controller) up(in *Input, at int) {
 			c.move(in, at-1, Recovered)
 		}
 	case p.probe == Probe{}:
-		if in.Transport.All.Packets > 0 && c.estimator.standing() > c.estimator.jitter() {
-			p.next = max(p.next, in.Now+queueHold)
-		}
+		p.awaitEmptyQueue(in, &c.estimator)
 		if in.Now >= p.next {
 			p.start(in.Now, min(goal, percent(max(c.known, rate), firstStep)), c.estimator.background)
 		}

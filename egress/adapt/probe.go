@@ -84,6 +84,13 @@ func (p *prober) observe(in *Input, jitter time.Duration) outcome {
 	return passed
 }
 
+// awaitEmptyQueue delays the next series if the feedback in in has shown e a standing queue.
+func (p *prober) awaitEmptyQueue(in *Input, e *estimator) {
+	if in.Transport.All.Packets > 0 && e.standing() > e.jitter() {
+		p.next = max(p.next, in.Now+queueHold)
+	}
+}
+
 // pause ends any running series and delays the next by hold.
 func (p *prober) pause(now, hold time.Duration) {
 	hold = min(max(hold, minHold), maxHold)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 // afterFailedIncrease runs a test after a budget has raised a tile to the middle layer, and the
@@ -15,8 +16,9 @@ func afterFailedIncrease(t *testing.T, kbps int, test func(*participant)) {
 	t.Helper()
 	forSeeds(t, func(t *testing.T, seed uint64) {
 		t.Helper()
-		simulateCall(t, seed, "key", constrained(1600), []int{1, 0, 0, 0}, func(p *participant) {
-			p.watch(6 * second) // the start overloads the link, and may cause several steps down
+		// A start that has to search for the link's rate can include a failed increase of its own.
+		cfg := sfu.SubscriptionConfig{Budget: "key", Resume: sfu.Resume{Limited: true, RID: "l", Estimate: 1_600_000}}
+		simulateCallWith(t, seed, cfg, constrained(1600), []int{1, 0, 0, 0}, func(p *participant) {
 			p.awaitLayers(constrained(1600), func(l []int) bool { return slices.Equal(l, []int{high, low, low, low}) })
 			p.awaitLayers(constrained(1950), func(l []int) bool { return slices.Contains(l[1:], middle) })
 			p.awaitLayers(constrained(kbps), func(l []int) bool { return slices.Max(l[1:]) == low || l[0] != high })
