@@ -127,7 +127,7 @@ func (o *Owner) Apply(c cluster.Change) {
 func (o *Owner) Run(ctx context.Context) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	watcher.Go(func() { o.watchDisplaced(ctx) })
+	watcher.Go(func() { o.watchTransfers(ctx) })
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {

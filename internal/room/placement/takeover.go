@@ -16,8 +16,8 @@ import (
 // A publisher stays connected when its room gets another owner, whether by a move or because this node
 // was declared dead. Closing it would make a suspected failure a real one.
 
-// displacedInterval is how often this node asks whether its publishers in other nodes' rooms are still in use.
-const displacedInterval = 2500 * time.Millisecond
+// transferCheckInterval is how often this node asks whether its publishers in other nodes' rooms are still in use.
+const transferCheckInterval = 2500 * time.Millisecond
 
 // offerPublishers asks a room's owner to pull the local publishers. If the owner took the room while this
 // node was absent, it first closes those whose names have another publisher there.
@@ -25,11 +25,11 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 	name, wasTakenOver := owner.Room, o.wasTakenOver(owner.Room)
 	var err error
 	if wasTakenOver {
-		err = o.closeDisplaced(ctx, name, owner.Node, session.CauseSuperseded, func(string) bool { return true })
+		_, err = o.closeDisplaced(ctx, name, owner.Node, session.CauseSuperseded, func(string) bool { return true })
 	}
 	hasPublishers := len(room.Publishers(o.sessions, name)) > 0
 	if err == nil && hasPublishers {
-		err = o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{Room: name, From: o.node.ID, Moved: true})
+		err = o.askToPull(ctx, name, owner.Node)
 	}
 	if err != nil {
 		o.log.Warn("the room's owner does not pull the local publishers yet", "room", name, "node", owner.Node, "err", err)
@@ -50,26 +50,34 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 	}
 }
 
+// askToPull makes a room's owner pull the local publishers.
+func (o *Owner) askToPull(ctx context.Context, name, owner string) error {
+	return o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner, pathAdopt, adoptRequest{Room: name, From: o.node.ID, Moved: true})
+}
+
 // closeDisplaced ends the local publishers whose names have another live publisher on the room's
 // owner, and waits for their end. Otherwise one name would have two publishers. isDue is called with
-// the public ID of each, and spares it by returning false.
-func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause session.Cause, isDue func(id string) bool) error {
+// the public ID of each, and spares it by returning false. isMissing reports that the owner does not have
+// the name of a live local publisher at all.
+func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause session.Cause, isDue func(id string) bool) (isMissing bool, err error) {
 	publishers := room.Publishers(o.sessions, name)
 	if len(publishers) == 0 {
-		return nil
+		return false, nil
 	}
 	local, _ := o.sfu.Info(name) // a room that has just ended has no publications
 	remote, err := room.InfoOn(ctx, o.rpc, owner, name)
 	if err != nil {
-		return err
+		return false, err
 	}
 	for _, s := range publishers {
 		id := session.PublicID(s.ID())
 		i := slices.IndexFunc(local.Publications, func(p sfu.PublicationInfo) bool { return p.Session == id })
-		isTaken := i >= 0 && slices.ContainsFunc(remote.Publications, func(p sfu.PublicationInfo) bool {
-			return p.Name == local.Publications[i].Name && p.Live && !o.node.IsLocalSession(p.Session)
-		})
-		if !isTaken || !isDue(id) {
+		if i < 0 {
+			continue
+		}
+		j := slices.IndexFunc(remote.Publications, func(p sfu.PublicationInfo) bool { return p.Name == local.Publications[i].Name && p.Live })
+		isMissing = isMissing || j < 0 && local.Publications[i].Live
+		if j < 0 || o.node.IsLocalSession(remote.Publications[j].Session) || !isDue(id) {
 			continue
 		}
 		o.log.Warn("publisher closed: its name has another publisher on the room's owner", "room", name, "session", id, "node", owner)
@@ -77,26 +85,33 @@ func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause se
 		select {
 		case <-s.Done():
 		case <-ctx.Done():
-			return ctx.Err()
+			return false, ctx.Err()
 		}
 	}
-	return nil
+	return isMissing, nil
 }
 
-// watchDisplaced closes the local publishers that the owners of their rooms have replaced, until ctx is done.
-// It spares each for one round, because a client that has moved closes its old session itself, and would
-// otherwise report it as lost.
-func (o *Owner) watchDisplaced(ctx context.Context) {
+// watchTransfers compares the local publishers in other nodes' rooms with what the owners have, until ctx is done.
+//
+// It closes those that an owner has replaced. It spares each for one round, because a client that has moved
+// closes its old session itself, and would otherwise report it as lost. It offers again those that an owner
+// lacks, because an owner stops pulling from a node that it cannot reach for some time.
+func (o *Owner) watchTransfers(ctx context.Context) {
 	var spared map[string]bool
-	for o.node.Clustered() && retry.Sleep(ctx, displacedInterval) == nil {
+	for o.node.Clustered() && retry.Sleep(ctx, transferCheckInterval) == nil {
 		found := map[string]bool{}
 		isDue := func(id string) bool {
 			found[id] = true
 			return spared[id]
 		}
 		for _, name := range o.owned.transferredRooms() {
-			if owner, remote := o.node.RemoteOwner(name); remote {
-				_ = o.closeDisplaced(ctx, name, owner, session.CauseReplaced, isDue) // the next round asks again
+			owner, remote := o.node.RemoteOwner(name)
+			if !remote {
+				continue
+			}
+			// After an error, the next round asks again.
+			if isMissing, err := o.closeDisplaced(ctx, name, owner, session.CauseReplaced, isDue); err == nil && isMissing {
+				_ = o.askToPull(ctx, name, owner)
 			}
 		}
 		spared = found

@@ -32,13 +32,13 @@ func TestStallKeepsTheEncoder(t *testing.T) {
 	}
 }
 
-func (w *world) stallOwner(leads bool, stall func(*world, *machine) (end func()), d time.Duration) {
+// startPatientShow starts an encoder on owner and a viewer on each node, none of which reconnects by itself.
+func (w *world) startPatientShow(owner *machine) *show {
 	w.offer = fixture.Offer(w.T, webrtc.RTPTransceiverDirectionSendonly)
-	victim, others := w.chooseVictim(leads)
-	s, patient := &show{room: w.claimOn(victim)}, &standardClient{isPatient: true, delay: time.Second}
+	s, patient := &show{room: w.claimOn(owner)}, &standardClient{isPatient: true, delay: time.Second}
 	s.publisher = w.startPublisherAs(patient, "encoder", s.room, w.api.mint("encoder", auth.Publish))
 	w.shows = append(w.shows, s)
-	for _, m := range w.machines.all { // one viewer on each node
+	for _, m := range w.machines.all {
 		for _, other := range w.machines.all {
 			other.balanced.Store(other == m)
 		}
@@ -46,6 +46,12 @@ func (w *world) stallOwner(leads bool, stall func(*world, *machine) (end func())
 		s.viewers = append(s.viewers, credential{id: m.name, client: v})
 		w.await("the viewer has frames", func() bool { return v.hasFrameSince(w.start) })
 	}
+	return s
+}
+
+func (w *world) stallOwner(leads bool, stall func(*world, *machine) (end func()), d time.Duration) {
+	victim, others := w.chooseVictim(leads)
+	s := w.startPatientShow(victim)
 	w.readEvents(others[0], s.room)
 	w.pause(time.Second)
 
@@ -67,6 +73,39 @@ func (w *world) stallOwner(leads bool, stall func(*world, *machine) (end func())
 	if d > 2*time.Second && victim.OwnerOf(s.room) == victim.name {
 		w.Error("the room has kept its owner, so the test proves nothing")
 	}
+	if got := s.publisher.sessions.Load(); got != 1 {
+		w.Errorf("got %d sessions of the encoder, want 1", got)
+	}
+}
+
+// An encoder stays on its node when its room moves. The owner stops pulling it during a long partition.
+func TestPartitionAfterAMoveKeepsTheEncoder(t *testing.T) {
+	t.Parallel()
+	for _, moves := range []int{1, 2} {
+		for _, d := range []time.Duration{4 * time.Second, 25 * time.Second} {
+			t.Run(fmt.Sprint(moves, " moves, for ", d), func(t *testing.T) {
+				t.Parallel()
+				sim.Run(t, func(t *testing.T) { newWorld(t, 0, "always").partitionFormerOwner(moves, d) })
+			})
+		}
+	}
+}
+
+func (w *world) partitionFormerOwner(moves int, d time.Duration) {
+	first, others := w.chooseVictim(false)
+	s := w.startPatientShow(first)
+	for _, to := range others[:moves] {
+		if r := w.operate(first, "POST", "/v1/rooms/"+s.room+"/move", fmt.Sprintf(`{"to":%q}`, to.name)); !r.isOK() {
+			w.Fatalf("got %v", r)
+		}
+		w.pause(time.Second)
+	}
+	heal := w.partition(first)
+	w.pause(d)
+	heal()
+	w.within(recoveryLimit, "viewers get media", w.checkMedia)
+	w.within(registryLimit, "each room has one owner", w.checkOwners)
+	w.within(registryLimit, "the logs list the publications", w.checkRoomLogs)
 	if got := s.publisher.sessions.Load(); got != 1 {
 		w.Errorf("got %d sessions of the encoder, want 1", got)
 	}
