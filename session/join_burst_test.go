@@ -48,6 +48,18 @@ func (w *watcher) send() {
 	})
 }
 
+// renewConsent sends a consent check, without which the session would end during a long
+// burst. It discards the response to an earlier check instead of waiting for this one.
+func (w *watcher) renewConsent() {
+	select {
+	case <-w.responses:
+	default:
+	}
+	if _, err := w.sock.Write(w.build(checkOption{}).Raw); err != nil {
+		w.t.Error(err)
+	}
+}
+
 // joinBurst connects the given number of viewers. It returns the peak numbers of running
 // and waiting handshakes, and the duration of the longest.
 func joinBurst(t *testing.T, table *session.Table, joining int, every time.Duration) (peak session.HandshakeStats, longest time.Duration) {
@@ -108,15 +120,21 @@ func checkJoinBurst(t *testing.T) time.Duration {
 	sending.Go(func() {
 		tick := time.NewTicker(testwait.Size(10*time.Millisecond, 2*time.Millisecond))
 		defer tick.Stop()
+		consent := time.NewTicker(5 * time.Second) // the interval of RFC 7675
+		defer consent.Stop()
 		for {
 			select {
 			case <-over:
 				return
+			case <-consent.C:
+				for _, w := range watchers {
+					w.renewConsent()
+				}
 			case <-tick.C:
-			}
-			sent++
-			for _, w := range watchers {
-				w.send()
+				sent++
+				for _, w := range watchers {
+					w.send()
+				}
 			}
 		}
 	})
