@@ -100,7 +100,6 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	warnOfMissingNetwork(cfg, advertised, g.log)
 	g.url = cfg.baseURL(g.http.Addr(), addrsOf(advertised), g.secrets.cert.Load(), g.log)
 	g.collector = g.newCollector()
-	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, BaseURL: g.url, Sink: g.onLogEvent, Log: g.log, Memory: g.memory})
 	g.media, err = listener.ListenMedia(g.http.Ports, session.Config{
 		Node: g.node.ID, URL: g.url, Media: addr, Candidates: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
 		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast, Env: cfg.Env,
@@ -122,6 +121,7 @@ func (g *Gateway) openRooms(context.Context) error {
 	rooms := cfg.sfu(g.onRoomEvent, g.log)
 	rooms.OnLayer, rooms.Memory = g.collector.OnLayer, g.memory
 	g.sfu = sfu.NewRooms(rooms, g.log)
+	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, SFU: g.sfu, BaseURL: g.url, Sink: g.onLogEvent, Log: g.log, Memory: g.memory})
 	g.relay = relay.New(relay.Config{Rooms: g.sfu, Node: g.node.ID, Region: cfg.Region, Log: g.log, Fanout: cfg.RelayFanout, Memory: g.memory})
 	g.edges = placement.NewEdges(g.node, g.rpc, g.sfu, g.relay, g.log)
 	g.whip = &whip.Endpoint{Rooms: g.sfu, Sessions: sessions}

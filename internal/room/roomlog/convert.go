@@ -15,6 +15,7 @@ func (l *Log) PublishRoomEvent(e sfu.Event) {
 	switch e.Type {
 	case sfu.PublicationStarted:
 		l.publishPublication(events.PublicationStarted, e)
+		l.releaseStart(e.Room, e.Publication, e.Session)
 	case sfu.PublicationStopped:
 		l.publishPublication(events.PublicationStopped, e)
 	case sfu.PublicationMuted:
@@ -26,11 +27,13 @@ func (l *Log) PublishRoomEvent(e sfu.Event) {
 	case sfu.LayerChanged:
 		l.Publish(e.Room, events.LayerChanged, layerEvent(e))
 	case sfu.RoomEnded:
+		l.withheld.forget(e.Room)
 		if l.node.Owns(e.Room) {
 			l.Hub.End(e.Room)
 		}
 	case sfu.RoomLeft:
 		// The room is only empty. Its log stays for participants that return soon.
+		l.withheld.forget(e.Room)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
@@ -25,6 +26,7 @@ const (
 type Config struct {
 	Node    *node.Node
 	RPC     *noderpc.RPC
+	SFU     *sfu.Rooms
 	BaseURL string
 	// Sink receives each event that enters a log on this node. It must not block.
 	Sink   func(events.Event)
@@ -38,16 +40,18 @@ type Log struct {
 	// Hub has the local logs and their subscribers. The caller runs it.
 	Hub *events.Hub
 
-	node    *node.Node
-	rpc     *noderpc.RPC
-	baseURL string
-	log     *slog.Logger
-	queue   *queue
+	node     *node.Node
+	rpc      *noderpc.RPC
+	sfu      *sfu.Rooms
+	baseURL  string
+	log      *slog.Logger
+	queue    *queue
+	withheld withheldStarts
 }
 
 // New returns a Log and registers its RPC handlers.
 func New(cfg Config) *Log {
-	l := &Log{node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, log: cfg.Log}
+	l := &Log{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, baseURL: cfg.BaseURL, log: cfg.Log}
 	l.Hub = events.NewHub(events.Config{Log: cfg.Log, History: l.HistorySize, Keep: l.isRegistered, Sink: cfg.Sink, Memory: cfg.Memory})
 	l.queue = newQueue(l, cfg.Log)
 	noderpc.Handle(cfg.RPC, pathEvents, l.receive)
@@ -100,7 +104,11 @@ func (l *Log) receive(_ context.Context, b batch) error {
 			l.log.Warn("event from another node skipped", "room", b.Room, "err", err)
 			continue
 		}
-		l.Publish(b.Room, e.Type, data)
+		if p, ok := data.(events.Publication); ok {
+			l.receivePublication(b.Room, e.Type, p)
+		} else {
+			l.Publish(b.Room, e.Type, data)
+		}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
@@ -95,10 +96,7 @@ func (w *world) partitionFormerOwner(moves int, d time.Duration) {
 	first, others := w.chooseVictim(false)
 	s := w.startPatientShow(first)
 	for _, to := range others[:moves] {
-		if r := w.operate(first, "POST", "/v1/rooms/"+s.room+"/move", fmt.Sprintf(`{"to":%q}`, to.name)); !r.isOK() {
-			w.Fatalf("got %v", r)
-		}
-		w.pause(time.Second)
+		w.moveRoomTo(s.room, to)
 	}
 	heal := w.partition(first)
 	w.pause(d)
@@ -109,4 +107,46 @@ func (w *world) partitionFormerOwner(moves int, d time.Duration) {
 	if got := s.publisher.sessions.Load(); got != 1 {
 		w.Errorf("got %d sessions of the encoder, want 1", got)
 	}
+}
+
+// A node that returns announces its publishers again. One of them has been replaced meanwhile.
+func TestReplacedEncoderStaysOutOfTheLog(t *testing.T) {
+	t.Parallel()
+	for _, movesAgain := range []bool{false, true} {
+		t.Run(fmt.Sprint("the room moves again: ", movesAgain), func(t *testing.T) {
+			t.Parallel()
+			sim.Run(t, func(t *testing.T) { newWorld(t, 0, "always").replaceIsolatedEncoder(movesAgain) })
+		})
+	}
+}
+
+func (w *world) replaceIsolatedEncoder(movesAgain bool) {
+	first, others := w.chooseVictim(false)
+	s := w.startPatientShow(first)
+	w.moveRoomTo(s.room, others[0])
+	heal := w.partition(first)
+	first.balanced.Store(false)
+	others[0].balanced.Store(true)
+	w.pause(5 * time.Second)
+	s.publisher = w.startPublisherAs(&standardClient{isPatient: true}, "spare", s.room, w.api.mint("spare", auth.Publish))
+	w.pause(3 * time.Second)
+	if movesAgain {
+		w.moveRoomTo(s.room, others[1])
+	}
+	heal()
+	w.within(registryLimit, "the connected nodes catch up", w.catchUp)
+	for end := time.Now().Add(2 * recoveryLimit); time.Now().Before(end); w.pause(time.Second) {
+		state, err := w.snapshotOf(s.room)
+		if err != nil || len(state.Publications) != 1 || node.OfSession(state.Publications[0].Session) == first.name {
+			w.Fatalf("got %+v (%v), want one publication that is not on %s", state.Publications, err, first.name)
+		}
+	}
+}
+
+// moveRoomTo moves a room, and gives the new owner a second to pull its publishers.
+func (w *world) moveRoomTo(room string, to *machine) {
+	if r := w.operate(to, "POST", "/v1/rooms/"+room+"/move", fmt.Sprintf(`{"to":%q}`, to.name)); !r.isOK() {
+		w.Fatalf("got %v", r)
+	}
+	w.pause(time.Second)
 }
