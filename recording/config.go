@@ -38,7 +38,7 @@ type Config struct {
 	OnComposite func(Manifest)
 	// Owns reports whether this node owns a room, and Reach returns a client for
 	// another node's archive. Both are called only for recordings that move between
-	// nodes.
+	// nodes, and Owns, if it is not nil, for those of relayed publishers.
 	Owns  func(room string) bool
 	Reach func(node string) Successor
 	// Membership returns a value that changes whenever a node joins, restarts or becomes

@@ -125,7 +125,7 @@ func (h *Handover) rollBack(ctx context.Context, entries []*entry) {
 
 // Commit records that the room has moved. It does not wait for the transfer; see
 // [Archive.Pending]. A recording that the other node refused continues here for as long
-// as media arrives, with an entry in Omitted.
+// as its publishers stay, with an entry in Omitted.
 func (h *Handover) Commit() {
 	h.a.table.change(func() {
 		for _, e := range h.accepted {

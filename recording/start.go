@@ -69,6 +69,9 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 		Rejoin: a.cfg.Rejoin, Dir: spoolDir(e.dir), Node: a.cfg.Node, Leg: len(r.Nodes) - 1, Memory: a.cfg.Memory,
 		OriginalAudio: a.cfg.OriginalAudio != nil && a.cfg.OriginalAudio(),
 	}
+	if a.cfg.Owns != nil {
+		cfg.HasRoomLeft = func() bool { return !a.table.recordOf(e).Tentative && !a.cfg.Owns(cfg.Room) }
+	}
 	if r.Compose != "" {
 		cfg.KeyframeInterval = composeKeyframeInterval
 	}

@@ -51,6 +51,9 @@ type Config struct {
 	KeyframeInterval time.Duration
 	// OriginalAudio records sfu.Offer.Original where there is one.
 	OriginalAudio bool
+	// HasRoomLeft, if not nil, reports whether another node now records the room. The Recorder
+	// then begins no publisher that is connected to another node.
+	HasRoomLeft func() bool
 
 	Dir  string // existing directory for the spool files
 	Node string // see spool.Head
@@ -235,7 +238,7 @@ func (r *Recorder) nextStep(now time.Time) time.Time {
 // that are not.
 func (r *Recorder) reconcile(now time.Time) {
 	offers := slices.DeleteFunc(r.follower.Offers(), func(o sfu.Offer) bool {
-		return r.cfg.Publication != "" && o.Publication != r.cfg.Publication
+		return r.cfg.Publication != "" && o.Publication != r.cfg.Publication || r.isLeftToOwner(&o)
 	})
 	r.isLive.Store(len(offers) > 0)
 	wanted := make(map[spool.Head]*sfu.Offer, len(offers))
@@ -258,6 +261,19 @@ func (r *Recorder) reconcile(now time.Time) {
 		}
 		r.publishers[head].follow(o, now)
 	}
+}
+
+// isLeftToOwner reports whether a publisher is new and relayed, in a room that has left this node.
+func (r *Recorder) isLeftToOwner(o *sfu.Offer) bool {
+	if len(o.Path) == 0 || r.cfg.HasRoomLeft == nil {
+		return false
+	}
+	for head := range r.publishers {
+		if head.Session == o.Session {
+			return false
+		}
+	}
+	return r.cfg.HasRoomLeft()
 }
 
 // layers returns the RIDs of a session's layers that get their own files. "" stands for

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/recording"
 )
 
 // resumeLimit is how long after a stall of a room's owner its viewers have frames again.
@@ -141,6 +143,33 @@ func (w *world) replaceIsolatedEncoder(movesAgain bool) {
 			w.Fatalf("got %+v (%v), want one publication that is not on %s", state.Publications, err, first.name)
 		}
 	}
+}
+
+// A node that returns relays its former room for its viewers, while its recording is about to end.
+func TestFormerOwnerRecordsNoNewPublisher(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		w := newWorld(t, 0, "always")
+		first, others := w.chooseVictim(false)
+		s := w.startPatientShow(first)
+		started := w.operate(first, "POST", "/v1/rooms/"+s.room+"/recordings", "{}")
+		w.pause(time.Second)
+		heal := w.partition(first)
+		first.balanced.Store(false)
+		others[0].balanced.Store(true)
+		w.pause(5 * time.Second)
+		s.publisher = w.startPublisherAs(&standardClient{isPatient: true}, "spare", s.room, w.api.mint("spare", auth.Publish))
+		w.pause(3 * time.Second)
+		heal()
+		var m recording.Manifest
+		w.await("the recording is ready", func() bool {
+			r := w.request(first, w.api.operator, "GET", "/v1/recordings/"+started.ID, "")
+			return r.isOK() && json.Unmarshal(r.body, &m) == nil && m.State == recording.Ready
+		})
+		if len(m.Parts) != 1 || m.Parts[0].Identity != "encoder" {
+			w.Errorf("got %+v, want only the part of the first encoder", m.Parts)
+		}
+	})
 }
 
 // moveRoomTo moves a room, and gives the new owner a second to pull its publishers.
