@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pion/transport/v4/packetio"
+	"github.com/pion/transport/v5/packetio"
 )
 
 // pipe is the net.PacketConn on which the DTLS handshake runs.
@@ -31,7 +31,7 @@ func (p *pipe) deliver(b []byte) {
 	p.mu.Lock()
 	p.delivered = true
 	p.mu.Unlock()
-	_, _ = p.in.Write(b) // an error is a full or closed buffer
+	_, _ = p.in.Write(b, nil) // an error is a full or closed buffer
 }
 
 // retire discards all later writes, so that closing the DTLS connection sends no
@@ -44,7 +44,7 @@ func (p *pipe) retire() [][]byte {
 }
 
 func (p *pipe) ReadFrom(b []byte) (int, net.Addr, error) {
-	n, err := p.in.Read(b)
+	n, _, err := p.in.Read(b, nil)
 	return n, p.peer, err
 }
 

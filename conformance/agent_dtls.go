@@ -15,7 +15,7 @@ import (
 	"github.com/pion/dtls/v3"
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
-	"github.com/pion/transport/v4/deadline"
+	"github.com/pion/transport/v5/deadline"
 
 	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )

@@ -11,7 +11,7 @@ WORKDIR /out
 RUN test -e /web/third_party/hls.min.js || \
     npm pack --ignore-scripts "hls.js@$(node -p 'require("/web/package.json").dependencies["hls.js"]')"
 
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 COPY --from=hlsjs /out /hlsjs

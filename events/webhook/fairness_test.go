@@ -163,7 +163,7 @@ func TestMarkupIsStoredUnescaped(t *testing.T) {
 		t.Fatal(err)
 	}
 	syncOutbox(t, o)
-	// From Go 1.27 on, encoding/json escapes U+2028 in raw JSON too, as it always has in strings.
+	// encoding/json escapes U+2028 in raw JSON too.
 	separator := json.RawMessage("\"\u2028\"")
 	encoded, err := jsonbody.Marshal(separator)
 	if err != nil {

@@ -1,4 +1,4 @@
-// A token endpoint for Node.js 20 or newer. It shares a signing key with the Sluice node, and gives browsers
+// A token endpoint for Node.js 26 or newer. It shares a signing key with the Sluice node, and gives browsers
 // short-lived tokens for one room:
 //
 //   node server.mjs KEY_FILE [PORT]

@@ -19,7 +19,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/srtp/v3"
 	"github.com/pion/stun/v4"
-	"github.com/pion/transport/v4/packetio"
+	"github.com/pion/transport/v5/packetio"
 
 	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 	"github.com/sluicemedia/sluice/internal/base/udp"
@@ -259,7 +259,7 @@ func (v *SealedViewer) read(conn udp.Socket) {
 				}
 			}
 		case b[0] < 64:
-			_, _ = v.fromDTLS.Write(b) // dropped if the buffer is full
+			_, _ = v.fromDTLS.Write(b, nil) // dropped if the buffer is full
 		default:
 			v.mu.Lock()
 			if v.in == nil {
@@ -298,7 +298,7 @@ func (v *SealedViewer) Close() {
 type sealedPipe struct{ v *SealedViewer }
 
 func (p sealedPipe) ReadFrom(b []byte) (int, net.Addr, error) {
-	n, err := p.v.fromDTLS.Read(b)
+	n, _, err := p.v.fromDTLS.Read(b, nil)
 	return n, p.v.remote.addr, err
 }
 

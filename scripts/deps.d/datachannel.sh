@@ -1,12 +1,12 @@
 # shellcheck shell=bash
 # libdatachannel, the WebRTC library of OBS, with its binding for Node.js. Sourced by scripts/deps.
 
-datachannel_package=node-datachannel@0.33.4
+datachannel_package=node-datachannel@0.33.7
 
 install_datachannel() {
   local prefix=$tools/datachannel
   [ "$(cat "$prefix/installed" 2>/dev/null)" != "$datachannel_package" ] || return 0
-  have npm || die 'npm is missing: run scripts/deps system as root'
+  require_node
   say "installing $datachannel_package"
   mkdir -p "$prefix"
   npm install --prefix "$prefix" --ignore-scripts --no-audit --no-fund "$datachannel_package" >/dev/null

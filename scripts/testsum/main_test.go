@@ -12,7 +12,7 @@ func writeModule(t *testing.T, test string) {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod":      "module example.org/m\n\ngo 1.26\n",
+		"go.mod":      "module example.org/m\n\ngo 1.27\n",
 		"m_test.go":   test,
 		"tag_test.go": "//go:build extra\n\n" + header + "func TestTagged(*testing.T) {}\n",
 		"two_test.go": "//go:build extra && second\n\n" + header + "func TestBoth(*testing.T) {}\n",

@@ -43,11 +43,10 @@ type totals struct {
 	buffered                map[string][]string // output of tests that have not ended, by package and test
 	failedTests             map[string]int      // by package
 	tests, packages, stages []timing
-	deadlineOnly            map[string]bool // packages whose only failure matched isDeadlineRace
 }
 
 func newTotals(w io.Writer) *totals {
-	return &totals{w: w, buffered: map[string][]string{}, evidence: map[string][]string{}, failedTests: map[string]int{}, deadlineOnly: map[string]bool{}}
+	return &totals{w: w, buffered: map[string][]string{}, evidence: map[string][]string{}, failedTests: map[string]int{}}
 }
 
 // goTest runs go test once. Failing tests are counted, not returned as an error.
@@ -72,29 +71,7 @@ func (s *totals) goTest(ctx context.Context, args []string) error {
 	if err != nil && !sawFailure {
 		s.failed++ // go test failed without naming a package
 	}
-	clear(s.deadlineOnly)
 	return nil
-}
-
-// isDeadlineRace reports whether a fuzz target failed only because its time was up. Up
-// to Go 1.26, the end of -fuzztime is sometimes reported as a failure
-// (golang/go#75804). A real failure has additional output.
-func isDeadlineRace(test string, output []string) bool {
-	if !strings.HasPrefix(test, "Fuzz") {
-		return false
-	}
-	matches := 0
-	for _, line := range output {
-		line = strings.TrimSpace(line)
-		switch {
-		case line == "context deadline exceeded":
-			matches++
-		case line == "", strings.HasPrefix(line, "fuzz: "), strings.HasPrefix(line, "=== RUN "), strings.HasPrefix(line, "--- FAIL: "):
-		default:
-			return false
-		}
-	}
-	return matches == 1
 }
 
 // read consumes the events of one run and reports whether any of them is a failure.
@@ -167,11 +144,7 @@ func (s *totals) addTest(e event) {
 	if !strings.Contains(e.Test, "/") {
 		s.tests = append(s.tests, timing{key, e.Elapsed})
 	}
-	switch {
-	case result == "fail" && isDeadlineRace(e.Test, output):
-		fmt.Fprintf(s.w, "%s: time was up, nothing was found (golang/go#75804)\n", e.Test)
-		s.deadlineOnly[e.Package], result = true, "pass"
-	case result != "fail" && len(evidence) > 0:
+	if result != "fail" && len(evidence) > 0 {
 		result = inconclusive
 	}
 	switch {
@@ -218,7 +191,7 @@ func (s *totals) addPackage(e event) {
 	if e.Action != "fail" {
 		return
 	}
-	if s.failedTests[e.Package] == 0 && !s.deadlineOnly[e.Package] {
+	if s.failedTests[e.Package] == 0 {
 		s.failed++
 	}
 	// Print the output of unfinished tests, which holds the cause.

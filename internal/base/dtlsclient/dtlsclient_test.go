@@ -10,7 +10,7 @@ import (
 	"github.com/pion/dtls/v3"
 	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 	dtlsnet "github.com/pion/dtls/v3/pkg/net"
-	"github.com/pion/transport/v4/dpipe"
+	"github.com/pion/transport/v5/dpipe"
 
 	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 	"github.com/sluicemedia/sluice/internal/test/testwait"

@@ -15,8 +15,8 @@ import (
 	"github.com/pion/ice/v4"
 	"github.com/pion/interceptor"
 	"github.com/pion/logging"
-	"github.com/pion/transport/v4/packetio"
-	"github.com/pion/transport/v4/stdnet"
+	"github.com/pion/transport/v5/packetio"
+	"github.com/pion/transport/v5/stdnet"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -31,7 +31,9 @@ const (
 	historySize = 2048
 	// maxStreams limits the buffers that pion creates, one for each SSRC in RTP and in RTCP.
 	maxStreams = 32
-	maxPacket  = 1500 // bytes
+	// maxBuffered limits the packets in each buffer. Each takes memory that the buffer's size does not count.
+	maxBuffered = 1 << 13
+	maxPacket   = 1500 // bytes
 )
 
 var errDTLS = fmt.Errorf("DTLS: %w", bridge.ErrTLS)
@@ -96,6 +98,7 @@ func silentLogs() logging.LoggerFactory {
 
 func (c *connection) newBuffer(kind packetio.BufferPacketType, _ uint32) io.ReadWriteCloser {
 	b := packetio.NewBuffer()
+	b.SetLimitCount(maxBuffered)
 	switch {
 	case c.streams.Add(1) > maxStreams:
 		c.end(fmt.Errorf("%w: more than %d RTP and RTCP streams", bridge.ErrMalformed, maxStreams))
@@ -105,7 +108,17 @@ func (c *connection) newBuffer(kind packetio.BufferPacketType, _ uint32) io.Read
 	default:
 		b.SetLimitSize(64 * maxPacket)
 	}
-	return b
+	return streamBuffer{b}
+}
+
+// streamBuffer is a packetio.Buffer without packet attributes.
+type streamBuffer struct{ *packetio.Buffer }
+
+func (b streamBuffer) Write(p []byte) (int, error) { return b.Buffer.Write(p, nil) }
+
+func (b streamBuffer) Read(p []byte) (int, error) {
+	n, _, err := b.Buffer.Read(p, nil)
+	return n, err
 }
 
 // open calls addTracks, creates the session and waits for DTLS. After an error, c is closed.

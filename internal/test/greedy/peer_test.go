@@ -19,7 +19,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 	"github.com/pion/stun/v4"
-	"github.com/pion/transport/v4/packetio"
+	"github.com/pion/transport/v5/packetio"
 
 	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
@@ -148,7 +148,7 @@ func (p *peer) read() {
 		case b[0] < 4:
 			p.handleSTUN(&stun.Message{Raw: b})
 		case b[0] < 64:
-			_, _ = p.fromDTLS.Write(b) // it fails once closed
+			_, _ = p.fromDTLS.Write(b, nil) // it fails once closed
 		case p.onRTP != nil || p.onRTCP != nil:
 			p.handleMedia(b)
 		}
@@ -229,7 +229,7 @@ type dtlsPipe struct {
 }
 
 func (d dtlsPipe) ReadFrom(b []byte) (int, net.Addr, error) {
-	n, err := d.in.Read(b)
+	n, _, err := d.in.Read(b, nil)
 	return n, d.LocalAddr(), err
 }
 func (d dtlsPipe) WriteTo(b []byte, _ net.Addr) (int, error) { return d.Write(b) }

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/pion/ice/v4"
-	"github.com/pion/transport/v4"
-	"github.com/pion/transport/v4/vnet"
+	"github.com/pion/transport/v5"
+	"github.com/pion/transport/v5/vnet"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/udp"
@@ -20,7 +20,7 @@ import (
 var loopbackNet = sync.OnceValues(func() (*vnet.Net, error) { return vnet.NewNet(&vnet.NetConfig{}) })
 
 // Settings returns pion's settings for a client on the test's network. In a simulated
-// test, the client has only UDP.
+// test, the client has only UDP over IPv4.
 func Settings(t testing.TB) (s webrtc.SettingEngine) {
 	t.Helper()
 	w := worldOf(t)
@@ -50,7 +50,12 @@ type pionNet struct {
 	host *memnet.Host
 }
 
-func (n pionNet) ListenPacket(_, address string) (net.PacketConn, error) {
+// ListenPacket opens only IPv4 sockets. pion tries each TURN server with both IP versions, and
+// vnet, unlike a real resolver, accepts an IPv4 address for udp6.
+func (n pionNet) ListenPacket(network, address string) (net.PacketConn, error) {
+	if network == "udp6" {
+		return nil, net.UnknownNetworkError(network)
+	}
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err

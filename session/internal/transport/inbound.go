@@ -22,6 +22,8 @@ const (
 	maxRestarts = 16
 	// trackBuffer is the size of a track's read buffer, in bytes.
 	trackBuffer = 1 << 20
+	// trackPackets limits the packets in that buffer. Each takes memory that its size does not count.
+	trackPackets = 1 << 13
 	// unmatchedRetention is how long a packet that matches no track affects the
 	// diagnosis.
 	unmatchedRetention = 5 * time.Second

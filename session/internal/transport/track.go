@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
-	"github.com/pion/transport/v4/packetio"
+	"github.com/pion/transport/v5/packetio"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
@@ -54,6 +54,7 @@ func newIncomingTrack(s *inboundSection, rid string, ssrc uint32, feedback func(
 	}
 	t.PayloadType, t.REDPayloadType = s.codec.PayloadType, s.redPayloadType
 	t.packets.SetLimitSize(trackBuffer)
+	t.packets.SetLimitCount(trackPackets)
 	return t
 }
 
@@ -63,7 +64,7 @@ func (t *IncomingTrack) Read(b []byte) (int, error) {
 	if t.returned.Swap(false) {
 		t.unfinished.Add(-1)
 	}
-	n, err := t.packets.Read(b)
+	n, _, err := t.packets.Read(b, nil)
 	t.returned.Store(err == nil || errors.Is(err, io.ErrShortBuffer))
 	return n, err
 }
@@ -78,7 +79,7 @@ func (t *IncomingTrack) put(p []byte, arrived time.Time) {
 		return
 	}
 	t.unfinished.Add(1)
-	if _, err := t.packets.Write(p); err != nil {
+	if _, err := t.packets.Write(p, nil); err != nil {
 		t.unfinished.Add(-1)
 	}
 }

@@ -1,7 +1,7 @@
 // This module pins apidiff for the tests of the parent folder, and keeps it out of the main module.
 module github.com/sluicemedia/sluice/internal/test/compat/apidiff
 
-go 1.26.0
+go 1.27.0
 
 tool golang.org/x/exp/cmd/apidiff
 
