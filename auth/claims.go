@@ -101,10 +101,11 @@ func (c *Claims) grants(fallback string) Grants {
 }
 
 func (c *Claims) wire() *wireClaims {
-	w := &wireClaims{Name: c.Name, Lineage: c.Lineage, RegisteredClaims: jwt.RegisteredClaims{
+	w := &wireClaims{
+		Name: c.Name, Lineage: c.Lineage,
 		Issuer: c.Issuer, Subject: c.Identity, ID: c.ID, Audience: c.Audience,
 		IssuedAt: jwt.NewNumericDate(c.Issued), ExpiresAt: jwt.NewNumericDate(c.Expires),
-	}}
+	}
 	for _, rooms := range c.Rooms {
 		w.Rooms = append(w.Rooms, string(rooms))
 	}

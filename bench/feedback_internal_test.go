@@ -27,7 +27,7 @@ func TestBrowserFeedback(t *testing.T) {
 	v.answer.addMapping("3/sendonly " + twccURI)
 	var transportNumber byte
 	send := func(payloadType uint8, number uint16, payload ...byte) {
-		p := rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: payloadType, SSRC: uint32(payloadType), SequenceNumber: number}, Payload: payload}
+		p := rtp.Packet{Version: 2, PayloadType: payloadType, SSRC: uint32(payloadType), SequenceNumber: number, Payload: payload}
 		transportNumber++
 		if err := p.SetExtension(3, []byte{0, transportNumber}); err != nil {
 			t.Fatal(err)

@@ -288,7 +288,7 @@ func (d *discovery) joinAddresses(ctx context.Context) (list, problems []string)
 
 // sampleAddresses shuffles list and returns up to limit of its addresses.
 func sampleAddresses(list []string, limit int) []string {
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] }) //nolint:gosec // not security-sensitive
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list[:min(len(list), limit)]
 }
 

@@ -166,7 +166,7 @@ func (t *heartbeatTracker) timedOut(members []Member, self string) []Member {
 		}
 		last, ok := t.heartbeats[m.Node]
 		if !ok || last.Incarnation < m.Incarnation {
-			t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: time.Now()}
+			t.heartbeats[m.Node] = heartbeatRecord{Node: m.Node, Incarnation: m.Incarnation, at: time.Now()}
 		} else if time.Since(last.at) > deadAfter && time.Now().After(last.graceEnd) {
 			list = append(list, m)
 		}

@@ -55,7 +55,7 @@ func setHeartbeatTimeout(t *testing.T, nodes []*testNode, timeout time.Duration)
 func TestTieBreakerYields(t *testing.T) {
 	t.Parallel()
 	request := func(id string, term, logTerm, logIndex uint64) *raft.RequestPreVoteRequest {
-		return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id)}, Term: term, LastLogTerm: logTerm, LastLogIndex: logIndex}
+		return &raft.RequestPreVoteRequest{ID: []byte(id), Term: term, LastLogTerm: logTerm, LastLogIndex: logIndex}
 	}
 	for name, tt := range map[string]struct {
 		rival   *raft.RequestPreVoteRequest

@@ -72,7 +72,7 @@ func TestMistypedNameCostsNoVote(t *testing.T) {
 
 func TestUnlistedVoterStaysWhileAListedOneIsDown(t *testing.T) {
 	voter := func(name string, healthy, unlisted bool) memberStatus {
-		return memberStatus{Member: Member{Voter: name}, server: &raft.Server{ID: raft.ServerID(name)}, healthy: healthy, unlisted: unlisted}
+		return memberStatus{Voter: name, server: &raft.Server{ID: raft.ServerID(name)}, healthy: healthy, unlisted: unlisted}
 	}
 	for _, c := range []struct{ listedIsUp, unlistedIsUp, demotes bool }{{true, true, true}, {false, true, false}, {false, false, true}} {
 		voters := []memberStatus{voter("a", true, false), voter("b", true, false), voter("c", c.listedIsUp, false), voter("d", c.unlistedIsUp, true)}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/pion/dtls/v3/pkg/protocol"
 	"github.com/pion/dtls/v3/pkg/protocol/handshake"
-	"github.com/pion/rtp"
 	"github.com/pion/rtp/codecs"
 )
 
@@ -118,7 +117,7 @@ func TestMissing(t *testing.T) {
 	var h receiveLog
 	now := time.Now()
 	add := func(seq uint16, age time.Duration) {
-		h.packetsIn = append(h.packetsIn, receivedRTP{at: now.Add(-age), Packet: rtp.Packet{Header: rtp.Header{PayloadType: ptH264, SequenceNumber: seq}}})
+		h.packetsIn = append(h.packetsIn, receivedRTP{at: now.Add(-age), PayloadType: ptH264, SequenceNumber: seq})
 	}
 	for _, seq := range []uint16{65533, 65535, 65534, 1, 3} { // 0 and 2 are lost
 		add(seq, time.Minute)

@@ -121,10 +121,10 @@ func (a *Agent) sendFrame(f *feed, n int, key bool) {
 	payloads := f.payloader.Payload(payloadSize, f.frame(n, key))
 	var out []*rtp.Packet
 	for i, payload := range payloads {
-		p := &rtp.Packet{Header: rtp.Header{
+		p := &rtp.Packet{
 			Version: 2, PayloadType: f.pt, SSRC: f.ssrc, SequenceNumber: f.seq, Timestamp: ts,
-			Marker: f.clock == 90000 && i == len(payloads)-1,
-		}, Payload: payload}
+			Marker: f.clock == 90000 && i == len(payloads)-1, Payload: payload,
+		}
 		for i, e := range f.extensions {
 			if i == 0 && f.wideCC {
 				e.value = []byte{byte(f.packets >> 8), byte(f.packets)}

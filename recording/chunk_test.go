@@ -15,7 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-var chunkManifest = Manifest{ID: strings.Repeat("a", idLength), Options: Options{Room: "demo"}, Nodes: []string{"n1"}}
+var chunkManifest = Manifest{ID: strings.Repeat("a", idLength), Room: "demo", Nodes: []string{"n1"}}
 
 // extractChunk adds a chunk of chunkManifest to the files in dir.
 func extractChunk(chunk io.Reader, dir string, sizes map[string]int64) error {

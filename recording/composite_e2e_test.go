@@ -69,7 +69,7 @@ func TestE2ECompositeAndStore(t *testing.T) {
 		other := b.add("gone", 2, 0)
 		a := b.open(dir, withEndlessComposer)
 		// This node is recording the same room again.
-		running := &entry{record: record{Manifest: Manifest{ID: newID(), State: Recording, Options: Options{Room: "demo"}}}, holds: 1}
+		running := &entry{ID: newID(), State: Recording, Room: "demo", holds: 1}
 		a.table.change(func() { a.table.insert(running) })
 		_, err := a.Catalog().Compose(ctx, other, Grid)
 		a.table.forget(running)

@@ -40,7 +40,7 @@ func missingFile(p *Part) error { return &damageError{text: p.File + " is missin
 func placeholder(id, room string, modified time.Time) Manifest {
 	at := Time{modified.Truncate(time.Millisecond)}
 	return Manifest{
-		ID: id, State: Failed, Options: Options{Room: room, Layers: BestLayer}, Started: at, Ended: at,
+		ID: id, State: Failed, Room: room, Layers: BestLayer, Started: at, Ended: at,
 		Parts: []Part{}, Nodes: []string{}, Store: localStore,
 		Error: manifestFile + " cannot be read; the media files are kept, and the node's log says where",
 	}

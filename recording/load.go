@@ -128,5 +128,5 @@ func (l *loader) addUnreadable(id, dir string) {
 			m.Bytes += info.Size()
 		}
 	}
-	l.table.insert(&entry{dir: dir, record: record{Manifest: m}, unreadable: true})
+	l.table.insert(&entry{dir: dir, Manifest: m, unreadable: true})
 }

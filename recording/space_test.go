@@ -41,7 +41,7 @@ func TestFinishingReturnsOnlyTheSpaceThatItTook(t *testing.T) {
 		"others have removed files": {-2, 0},
 	} {
 		g := spaceGuard{dir: dir, table: newEntryTable(nil)}
-		g.table.active[&entry{job: jobFinish, record: record{Manifest: Manifest{State: Finishing, Bytes: 4 * unit}}}] = true
+		g.table.active[&entry{job: jobFinish, State: Finishing, Bytes: 4 * unit}] = true
 		g.beginCopy()
 		g.freeBeforeCopy += c.taken * unit
 		if err := g.checkSpace(free + (c.returned-1)*unit); err != nil {

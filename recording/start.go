@@ -39,10 +39,10 @@ func (a *Archive) start(r record) (Manifest, error) {
 }
 
 func (a *Archive) newRecord(o Options) record {
-	return record{Manifest: Manifest{
+	return record{
 		ID: newID(), State: Recording, Options: o, Started: Time{time.Now().Truncate(time.Millisecond)},
 		Parts: []Part{}, Store: localStore, Nodes: []string{a.cfg.Node},
-	}}
+	}
 }
 
 const idLength = 26

@@ -214,7 +214,7 @@ func (p *testPublisher) send(kind, payload string) uint16 {
 	p.t.Helper()
 	p.seq++
 	err := p.tracks[kind].WriteRTP(&rtp.Packet{
-		Header:  rtp.Header{Version: 2, SequenceNumber: p.seq, Timestamp: uint32(p.seq) * 3000, Marker: true},
+		Version: 2, SequenceNumber: p.seq, Timestamp: uint32(p.seq) * 3000, Marker: true,
 		Payload: []byte(payload),
 	})
 	if err != nil {

@@ -134,7 +134,7 @@ func (a *allocation) allocate(top ceiling, now time.Time) assignment {
 		a.ceiling.Store(new(top))
 	}
 	a.rebalance(now)
-	g := assignment{rendition: rendition{track: best}}
+	g := assignment{track: best}
 	if top.want.isPinned() || !a.choice.Limited {
 		g.limits, _ = best.limitsFor(top.want) // on failure the track lacks the requested layers, so none are dropped
 		return g

@@ -62,7 +62,7 @@ func deriveVP8(t *testing.T, track *sfu.Track) (end func()) {
 func (n *node) playVP8(t *testing.T) (*viewer, *whep.ClientSession, error) {
 	t.Helper()
 	v := newViewer(t)
-	vp8 := webrtc.RTPCodecParameters{RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}, PayloadType: 96}
+	vp8 := webrtc.RTPCodecParameters{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000, PayloadType: 96}
 	if err := v.pc.GetTransceivers()[1].SetCodecPreferences([]webrtc.RTPCodecParameters{vp8}); err != nil {
 		t.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func (s *source) Read(b []byte) (int, error) {
 	}
 	s.seq++
 	p := rtp.Packet{
-		Header:  rtp.Header{Version: 2, PayloadType: 96, SequenceNumber: s.seq, Timestamp: uint32(s.seq) * 900, SSRC: 7, Marker: true},
+		Version: 2, PayloadType: 96, SequenceNumber: s.seq, Timestamp: uint32(s.seq) * 900, SSRC: 7, Marker: true,
 		Payload: []byte("\x10\x00\x00\x00\x9d\x01\x2akey"), // only the header is a valid VP8 keyframe
 	}
 	if s.payload != "" {

@@ -67,7 +67,7 @@ func (p *publisher) send(t *testing.T) {
 	t.Helper()
 	p.seq++
 	err := p.track.WriteRTP(&rtp.Packet{
-		Header:  rtp.Header{Version: 2, SequenceNumber: p.seq, Timestamp: uint32(p.seq) * 3000, Marker: true},
+		Version: 2, SequenceNumber: p.seq, Timestamp: uint32(p.seq) * 3000, Marker: true,
 		Payload: []byte("\x10\x00key"),
 	})
 	if err != nil {

@@ -115,7 +115,7 @@ func publish(t *testing.T, base string) *publisher {
 				case <-tick.C:
 				}
 				// Writes fail until the connection is up.
-				_ = track.WriteRTP(&rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: n, Marker: true}, Payload: []byte("payload of " + mime)})
+				_ = track.WriteRTP(&rtp.Packet{Version: 2, SequenceNumber: n, Marker: true, Payload: []byte("payload of " + mime)})
 			}
 		})
 	}

@@ -328,7 +328,7 @@ func (c *farClient) send(ctx context.Context, track *webrtc.TrackLocalStaticRTP)
 	for {
 		n := int(c.framesSent.Load())
 		_ = track.WriteRTP(&rtp.Packet{ // the viewer detects missing frames
-			Header:  rtp.Header{Version: 2, Marker: true, SequenceNumber: uint16(n), Timestamp: uint32(n) * uint32(90000*length/time.Second)},
+			Version: 2, Marker: true, SequenceNumber: uint16(n), Timestamp: uint32(n) * uint32(90000*length/time.Second),
 			Payload: farPayload(n, cmp.Or(c.o.Size, 1000)),
 		})
 		c.framesSent.Add(1)

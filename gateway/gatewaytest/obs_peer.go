@@ -48,7 +48,7 @@ func (b *OBS) add(pc *webrtc.PeerConnection, ssrc uint32, tracks []*webrtc.Track
 	transceiver, err := pc.AddTransceiverFromTrack(tracks[0], webrtc.RTPTransceiverInit{
 		Direction: webrtc.RTPTransceiverDirectionSendonly,
 		SendEncodings: []webrtc.RTPEncodingParameters{
-			{RTPCodingParameters: webrtc.RTPCodingParameters{SSRC: webrtc.SSRC(ssrc)}},
+			{SSRC: webrtc.SSRC(ssrc)},
 		},
 	})
 	if err != nil {

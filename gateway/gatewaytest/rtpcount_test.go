@@ -13,7 +13,7 @@ import (
 func TestRTPCounter(t *testing.T) {
 	var c gatewaytest.RTPCounter
 	send := func(ssrc uint32, seq uint16, f gatewaytest.Fate) {
-		b, err := (&rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 96, SSRC: ssrc, SequenceNumber: seq}, Payload: []byte{1}}).Marshal()
+		b, err := (&rtp.Packet{Version: 2, PayloadType: 96, SSRC: ssrc, SequenceNumber: seq, Payload: []byte{1}}).Marshal()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -239,7 +239,7 @@ func (p *StampedPublisher) write(track *stampedTrack) {
 	now := uint32(time.Since(p.began).Seconds() * float64(track.clock))
 	track.last = max(now, track.last+1)
 	packet := &rtp.Packet{
-		Header:  rtp.Header{Version: 2, Marker: true, SequenceNumber: track.next, Timestamp: track.last},
+		Version: 2, Marker: true, SequenceNumber: track.next, Timestamp: track.last,
 		Payload: stampedPayload(track.codec, track.source, track.number),
 	}
 	var err error

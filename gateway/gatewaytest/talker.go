@@ -83,7 +83,7 @@ func (p *Talker) addAudio(t testing.TB, codec Codec, speech [][]byte) {
 			extension = extensionIDs(sender)[sdp.AudioLevelURI]
 		}
 		packet := rtp.Packet{
-			Header:  rtp.Header{Version: 2, SequenceNumber: uint16(n), Timestamp: uint32(n * 960)},
+			Version: 2, SequenceNumber: uint16(n), Timestamp: uint32(n * 960),
 			Payload: []byte(opusSilence),
 		}
 		level := byte(silenceLevel)

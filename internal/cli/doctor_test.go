@@ -49,7 +49,7 @@ func TestDoctorReportsRoomWarnings(t *testing.T) {
 	n := gatewaytest.Start(t, func(c *gateway.Config) {
 		c.AuthTokenFile = keyFile(t, "admin-token * all\nmedia-token * publish,subscribe\n")
 	})
-	api := apiClient{URL: n.URL(), credentials: credentials{TokenFile: keyFile(t, "admin-token")}}
+	api := apiClient{URL: n.URL(), TokenFile: keyFile(t, "admin-token")}
 	for _, proof := range []string{"name", "token"} {
 		room := map[string]any{"name": "by-" + proof, "members": []string{"ann"}, "member_proof": proof}
 		if _, err := api.call(t.Context(), "POST", "/v1/rooms", room); err != nil {

@@ -14,7 +14,7 @@ import (
 // duration is a lost packet.
 func audioSpool(t *testing.T, track *frames.Track, lengths ...int) finisher.Job {
 	t.Helper()
-	run := spool.Run{Origin: spool.Origin{Kind: spool.Audio}, Track: track, Sync: spool.Sync{Wall: 500_000 * time.Hour}}
+	run := spool.Run{Kind: spool.Audio, Track: track, Sync: spool.Sync{Wall: 500_000 * time.Hour}}
 	var clock int64
 	for _, ms := range lengths {
 		if ms < 0 {
@@ -24,7 +24,7 @@ func audioSpool(t *testing.T, track *frames.Track, lengths ...int) finisher.Job 
 			if track.Codec == frames.Opus {
 				data = map[int][]byte{10: {0xf0, 1}, 20: {0xf8, 1}, 30: {0xf3, 3}, 60: {0x18, 1}, 120: {0xfb, 6}}[ms]
 			}
-			run.Units = append(run.Units, frames.Unit{Frame: frames.Frame{Time: clock, Key: true, Data: data}})
+			run.Units = append(run.Units, frames.Unit{Time: clock, Key: true, Data: data})
 		}
 		clock += int64(ms) * int64(track.Rate) / 1000
 	}

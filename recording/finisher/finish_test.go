@@ -66,7 +66,7 @@ func (s *spoolSpec) run(id, second int) spool.Run {
 	clock := int64(second) * int64(track.Rate)
 	wall := 500_000*time.Hour + s.skew + time.Duration(float64(second)*(1+s.drift)*1e9)
 	r := spool.Run{
-		Origin: spool.Origin{ID: id, Kind: track.Kind, SSRC: uint32(id % 2)}, Track: track,
+		ID: id, Kind: track.Kind, SSRC: uint32(id % 2), Track: track,
 		Sync: spool.Sync{Wall: wall, Clock: clock, Wire: uint32(clock), Reported: true},
 	}
 	for n := range 50 {
@@ -138,7 +138,7 @@ func TestSeamless(t *testing.T) {
 }
 
 func TestGapBetweenNodes(t *testing.T) {
-	p, _, _ := finish(t, spoolSpec{Head: spool.Head{Node: "a"}, to: 2}, spoolSpec{Head: spool.Head{Node: "b", Leg: 1}, from: 3, to: 5, skew: time.Minute})
+	p, _, _ := finish(t, spoolSpec{Node: "a", to: 2}, spoolSpec{Node: "b", Leg: 1, from: 3, to: 5, skew: time.Minute})
 	want := finisher.Gap{Kind: spool.Video, At: 2000, Length: 1000, Reason: spool.Moved, Packets: 50, Ranges: [][2]uint64{{1100, 1149}}}
 	if p.Complete || len(p.Missing) != 2 || !reflect.DeepEqual(p.Missing[0], want) || p.Tracks[1].Silence != 50 {
 		t.Errorf("got %+v, want the gap %+v", p, want)
@@ -186,9 +186,9 @@ func TestReorderedFrames(t *testing.T) {
 }
 
 func TestBadPublisherDoesNotAffectOthers(t *testing.T) {
-	res, err := finisher.Finish(t.Context(), newJob(t, spoolSpec{Head: spool.Head{Publication: "bad"}, to: 1, edit: func(_ int, runs []spool.Run) {
+	res, err := finisher.Finish(t.Context(), newJob(t, spoolSpec{Publication: "bad", to: 1, edit: func(_ int, runs []spool.Run) {
 		runs[0].Units[49].Time += 90000 * 3600 * 24 * 1000
-	}}, spoolSpec{Head: spool.Head{Publication: "good"}, to: 1}))
+	}}, spoolSpec{Publication: "good", to: 1}))
 	if err != nil || res.Omitted == nil || len(res.Parts) != 1 || res.Parts[0].Publication != "good" || res.Parts[0].File != "0.mp4" {
 		t.Errorf("got %+v, %v", res, err)
 	}
@@ -253,7 +253,7 @@ func FuzzNotes(f *testing.F) {
 		for _, note := range []string{first, second} {
 			c := matroska.Cluster{Note: []byte(note)}
 			for i := range 12 {
-				c.Frames = append(c.Frames, matroska.Placed{Track: i % 2, Frame: frames.Frame{Key: i != 2, Data: []byte{1}}})
+				c.Frames = append(c.Frames, matroska.Placed{Track: i % 2, Key: i != 2, Data: []byte{1}})
 			}
 			must(0, w.Write(c))
 		}

@@ -14,10 +14,10 @@ func TestFormatChangesDuringAMove(t *testing.T) {
 	const high, low = "\x11\x90", "\x12\x10" // stereo at 48 and 44.1 kHz
 	file := func(leg int, config string, from, to time.Duration) *spool.File {
 		s := &spool.Stream{
-			Origin: spool.Origin{Kind: spool.Audio}, Track: &frames.Track{Kind: spool.Audio, Codec: frames.AAC, Config: []byte(config)},
+			Kind: spool.Audio, Track: &frames.Track{Kind: spool.Audio, Codec: frames.AAC, Config: []byte(config)},
 			Frames: make([]spool.Frame, 1), Syncs: []spool.Sync{{Wall: from * time.Second}, {Wall: to * time.Second}},
 		}
-		return &spool.File{Head: spool.Head{Publication: "main", Leg: leg}, Streams: []*spool.Stream{s}}
+		return &spool.File{Publication: "main", Leg: leg, Streams: []*spool.Stream{s}}
 	}
 	files := []*spool.File{file(0, high, 0, 10), file(0, low, 10, 11), file(1, high, 9, 10), file(1, low, 10, 20), file(1, high, 20, 30)}
 	want := [][]*spool.File{{files[0], files[2]}, {files[1], files[3]}, {files[4]}}

@@ -41,7 +41,7 @@ func segmentsOf(files []*spool.File, kind string, torn spool.Reason) (all []*seg
 			id := [2]int{f.Leg, stream.ID}
 			s = byID[id]
 			if s == nil {
-				s = &segment{Stream: spool.Stream{Origin: stream.Origin}, head: f.Head}
+				s = &segment{Origin: stream.Origin, head: f.Head}
 				byID[id], all = s, append(all, s)
 			}
 			s.extend(stream, uint16(i))

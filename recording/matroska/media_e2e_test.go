@@ -78,7 +78,7 @@ func (r *encodedMedia) read(t testing.TB, b []byte, milliseconds uint64) {
 			r.frames = append(r.frames, Placed{
 				Track: int(body[0]&0x7F) - 1,
 				At:    max(at, 0),
-				Frame: frames.Frame{Key: body[3]&0x80 != 0, Data: bytes.Clone(body[4:])},
+				Key:   body[3]&0x80 != 0, Data: bytes.Clone(body[4:]),
 			})
 		}
 		b = rest

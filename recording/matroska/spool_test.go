@@ -32,8 +32,8 @@ func clusters(n int) []matroska.Cluster {
 		for f := range 3 {
 			at := second + time.Duration(f)*333*time.Millisecond
 			c.Frames = append(c.Frames,
-				matroska.Placed{Track: 0, At: max(0, at-20*time.Millisecond), Frame: frames.Frame{Key: true, Data: []byte{byte(i), 1, byte(f)}}},
-				matroska.Placed{Track: 1, At: at, Frame: frames.Frame{Key: f == 0 && i%2 == 0, Data: bytes.Repeat([]byte{byte(i), byte(f)}, 50*f)}})
+				matroska.Placed{Track: 0, At: max(0, at-20*time.Millisecond), Key: true, Data: []byte{byte(i), 1, byte(f)}},
+				matroska.Placed{Track: 1, At: at, Key: f == 0 && i%2 == 0, Data: bytes.Repeat([]byte{byte(i), byte(f)}, 50*f)})
 		}
 		all = append(all, c)
 	}

@@ -24,7 +24,7 @@ type movieBuilder struct {
 }
 
 func newMovieBuilder(tracks ...frames.Track) *movieBuilder {
-	return &movieBuilder{Movie: frames.Movie{Created: time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC), Tracks: tracks}, random: rand.New(rand.NewPCG(1, 2))}
+	return &movieBuilder{Created: time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC), Tracks: tracks, random: rand.New(rand.NewPCG(1, 2))}
 }
 
 // add appends a keyframe of size bytes.

@@ -64,6 +64,6 @@ func (p *publisher) addAudioHole(now time.Time) {
 		p.r.streams++
 		p.lostStream = p.r.streams
 	}
-	run := spool.Run{Origin: spool.Origin{ID: p.lostStream, Kind: spool.Audio}, Holes: []spool.Hole{hole}}
+	run := spool.Run{ID: p.lostStream, Kind: spool.Audio, Holes: []spool.Hole{hole}}
 	p.r.disk.put(job{writer: p.writer, runs: []spool.Run{run}})
 }

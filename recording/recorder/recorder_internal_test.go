@@ -178,8 +178,8 @@ func TestOverflowAtTheEndIsAHole(t *testing.T) {
 }
 
 var oneFrame = spool.Run{
-	Origin: spool.Origin{Kind: spool.Audio}, Track: &frames.Track{Kind: spool.Audio, Codec: frames.Opus, Rate: 48000},
-	Units: []frames.Unit{{Frame: frames.Frame{Data: []byte{1}}}},
+	Kind: spool.Audio, Track: &frames.Track{Kind: spool.Audio, Codec: frames.Opus, Rate: 48000},
+	Units: []frames.Unit{{Data: []byte{1}}},
 }
 
 func TestDiskWriteFails(t *testing.T) {

@@ -75,9 +75,10 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 			payloads := payloader.Payload(1200, f.Data)
 			for i, b := range payloads {
 				sequence++
-				packets = append(packets, &rtp.Packet{Payload: b, Header: rtp.Header{
+				packets = append(packets, &rtp.Packet{
+					Payload: b,
 					Version: 2, PayloadType: 96, SequenceNumber: sequence, Timestamp: stamp(at) + f.Offset, Marker: i == len(payloads)-1,
-				}})
+				})
 			}
 			if f.Network != nil {
 				packets = f.Network(packets)

@@ -26,10 +26,10 @@ var (
 // run returns ten frames per second, of two packets each. Video has a keyframe each
 // second.
 func run(id int, track *frames.Track, from, to int, holes ...spool.Hole) spool.Run {
-	r := spool.Run{Origin: spool.Origin{ID: id, Kind: track.Kind}, Track: track, Sync: spool.Sync{Wall: time.Hour}, Holes: holes}
+	r := spool.Run{ID: id, Kind: track.Kind, Track: track, Sync: spool.Sync{Wall: time.Hour}, Holes: holes}
 	for n := from; n < to; n++ {
 		r.Units = append(r.Units, frames.Unit{
-			Frame: frames.Frame{Time: int64(n) * int64(track.Rate) / 10, Key: n%10 == 0 || track == audio, Data: content(id, n)},
+			Time: int64(n) * int64(track.Rate) / 10, Key: n%10 == 0 || track == audio, Data: content(id, n),
 			First: uint64(100 + 2*n), Last: uint64(101 + 2*n),
 		})
 	}

@@ -22,7 +22,7 @@ func (s *Store) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	upload := &job{Store: s, Upload: Upload{Key: name}, note: &note{fileSums: *v}}
+	upload := &job{Store: s, Key: name, note: &note{fileSums: *v}}
 	steps := []struct {
 		name string
 		do   func() error

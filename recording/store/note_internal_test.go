@@ -51,7 +51,7 @@ func newTestNote() *note {
 	size := int64(2*minPart + 5)
 	return &note{
 		Version: noteVersion, Target: "host s3://b/k", Upload: "id",
-		fileSums: fileSums{Size: size, Changed: time.Unix(1, 2).UTC(), SHA256: make([]byte, 32), Part: partSize(size), Sums: make([]byte, 96)},
+		Size: size, Changed: time.Unix(1, 2).UTC(), SHA256: make([]byte, 32), Part: partSize(size), Sums: make([]byte, 96),
 	}
 }
 

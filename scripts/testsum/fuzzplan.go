@@ -53,15 +53,15 @@ func (e *fuzzOverrides) String() string {
 
 // Set implements flag.Value.
 func (e *fuzzOverrides) Set(text string) error {
-	at := strings.LastIndex(text, "=")
-	if at < 0 {
+	pattern, length, ok := strings.CutLast(text, "=")
+	if !ok {
 		return errors.New("want regexp=duration")
 	}
-	names, err := regexp.Compile(text[:at])
+	names, err := regexp.Compile(pattern)
 	if err != nil {
 		return err
 	}
-	duration, err := time.ParseDuration(text[at+1:])
+	duration, err := time.ParseDuration(length)
 	if err != nil {
 		return err
 	}

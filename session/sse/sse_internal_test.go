@@ -280,7 +280,7 @@ func TestReconnect(t *testing.T) {
 	reconnect(Move{URL: "3"}, false)
 	defer s.detach(s.attach(""))
 	offset := uint32(0)
-	reconnect(Move{URL: "4", Offsets: Offsets{Video: &offset}}, true)
+	reconnect(Move{URL: "4", Video: &offset}, true)
 	if got, _ := read(s, ""); len(got) != 3 || got[2] != text(5, Reconnect, `{"url":"4","rtp_offset":0}`) {
 		t.Errorf("the reader got %q", got)
 	}

@@ -39,8 +39,8 @@ func testConfig(t *testing.T, brokers ...string) (Config, *testlog.Buffer) {
 	t.Helper()
 	log := &testlog.Buffer{}
 	return Config{
-		Target: Target{Brokers: brokers, Topic: topic, Credentials: func() (Credentials, error) { return Credentials{}, nil }},
-		Path:   filepath.Join(t.TempDir(), "kafka.db"), MaxBytes: 8 << 20, Log: slog.New(slog.NewTextHandler(log, nil)),
+		Brokers: brokers, Topic: topic, Credentials: func() (Credentials, error) { return Credentials{}, nil },
+		Path: filepath.Join(t.TempDir(), "kafka.db"), MaxBytes: 8 << 20, Log: slog.New(slog.NewTextHandler(log, nil)),
 	}, log
 }
 

@@ -75,7 +75,7 @@ type batchWriter struct {
 // writeBatch creates a batch in the outbox, which must have none. It returns nil if the queue is
 // empty, and also the number of records that are not events.
 func writeBatch(ctx context.Context, outbox string, queue *diskqueue.Queue) (b *batch, unreadable uint64, err error) {
-	w := batchWriter{batch: batch{queue: queue.ID()}, temp: filepath.Join(outbox, unfinishedDir), files: map[string]*file{}}
+	w := batchWriter{queue: queue.ID(), temp: filepath.Join(outbox, unfinishedDir), files: map[string]*file{}}
 	w.maxBytes = maxBatchBytes
 	if free, known := diskspace.Free(outbox); known { // files are smaller than their JSON
 		w.maxBytes = int(min(max(free-diskspace.Reserve, minBatchBytes), maxBatchBytes))

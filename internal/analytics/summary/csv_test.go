@@ -48,7 +48,7 @@ func TestCSVHasTheFiguresOfJSON(t *testing.T) {
 		Freezes: 12, FreezeRatio: new(1e-7), LayerChanges: 13, Drops: 14,
 		DropCauses: map[string]int64{"a": 15}, TroubleCauses: map[string]int64{"a": 16}, LayerCauses: map[string]int64{"b": 17},
 	}
-	result := Result{Summary: rollup.Summary{By: rollup.ByRoom, Totals: full, Items: []rollup.Item{{Key: `a,"b"`, Metrics: full}, {Key: "007"}}}}
+	result := Result{By: rollup.ByRoom, Totals: full, Items: []rollup.Item{{Key: `a,"b"`, Metrics: full}, {Key: "007"}}}
 	text, err := result.CSV()
 	if err != nil {
 		t.Fatal(err)

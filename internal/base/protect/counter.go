@@ -71,7 +71,7 @@ func (m *counterMode) selfTest() bool {
 		clear(want[:])
 		m.set(&iv)
 		m.stream.XORKeyStream(got[:], got[:])
-		cipher.NewCTR(m.block, iv[:]).XORKeyStream(want[:], want[:])
+		cipher.NewCTR(m.block, iv[:]).XORKeyStream(want[:], want[:]) //nolint:gosec // the key stream is only compared
 		if got != want {
 			return false
 		}

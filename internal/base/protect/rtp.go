@@ -88,7 +88,7 @@ func deriveKey(label byte, key, salt []byte, n int) ([]byte, error) {
 	copy(iv[:14], salt)
 	iv[7] ^= label
 	out := make([]byte, n)
-	cipher.NewCTR(block, iv[:]).XORKeyStream(out, out)
+	cipher.NewCTR(block, iv[:]).XORKeyStream(out, out) //nolint:gosec // the counter comes from the salt
 	return out, nil
 }
 

@@ -57,7 +57,7 @@ func (t *task) admit(ctx context.Context, failures int, onWait func(), connect c
 // work describes the task to the gate.
 func (t *task) work() gate.Work {
 	r := t.record
-	w := gate.Work{Target: access.Target{Room: r.id.Room, Publication: r.id.Name, Action: auth.Publish}, Holder: r.Holder, Size: otherSize}
+	w := gate.Work{Room: r.id.Room, Publication: r.id.Name, Action: auth.Publish, Holder: r.Holder, Size: otherSize}
 	if r.id.Kind == Destination {
 		w.Publication, w.Action = r.Publication, auth.Subscribe
 	}

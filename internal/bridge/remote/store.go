@@ -72,7 +72,7 @@ type Info struct {
 }
 
 func (s *Service) describe(r record) Info {
-	info := Info{ID: r.id, Options: r.Options, Status: Status{State: idle}, Target: r.Target, Sealed: r.Sealed != nil, Creator: r.Creator}
+	info := Info{ID: r.id, Options: r.Options, State: idle, Target: r.Target, Sealed: r.Sealed != nil, Creator: r.Creator}
 	if e, err := s.cfg.Key.open(r); err == nil {
 		info.Warning = e.warning(r.id.Kind)
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/playout"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // Handover describes a connection that was stopped before its stream had ended. With it, another
@@ -51,7 +50,7 @@ func (p *pipeline) resume(ctx context.Context, now time.Duration) {
 	h := p.handover
 	var source *playout.Layer
 	if h.VideoCodec != "" {
-		source = &playout.Layer{LayerInfo: sfu.LayerInfo{Codec: h.VideoCodec, Width: h.Width, Height: h.Height}}
+		source = &playout.Layer{Codec: h.VideoCodec, Width: h.Width, Height: h.Height}
 	}
 	p.program.AudioCodec = h.AudioCodec
 	p.startMuted(ctx, source, now)

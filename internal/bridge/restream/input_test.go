@@ -84,7 +84,7 @@ func TestEarlyAudioKeepsItsTimes(t *testing.T) {
 func TestEarlyAudioIsCharged(t *testing.T) {
 	inStudio(t, func(s *studio) {
 		ledger := testledger.Start(s.t, 1<<30)
-		p := newPipeline(&destination{protocol: protocol{muxed: true}, remote: bridge.Remote{Account: ledger.OpenRoom(testRoom, memory.Queues)}})
+		p := newPipeline(&destination{muxed: true, remote: bridge.Remote{Account: ledger.OpenRoom(testRoom, memory.Queues)}})
 		for range 3 * maxEarlyFrames {
 			s.must(p.receiveAudio(frame{data: make([]byte, maxEarlySize)}, 0))
 		}

@@ -77,7 +77,7 @@ func TestStartWaitsForReports(t *testing.T) {
 					if format.Video {
 						data = append([]byte{0x10}, data...) // RFC 7741 section 4.2
 					}
-					p := &rtp.Packet{Header: rtp.Header{Marker: true, SequenceNumber: uint16(n), Timestamp: timestamp}, Payload: data}
+					p := &rtp.Packet{Marker: true, SequenceNumber: uint16(n), Timestamp: timestamp, Payload: data}
 					r.arrivals <- arrival{track: to, at: time.Now(), packet: p, codec: codec}
 					if n >= cached+c.reports {
 						r.arrivals <- arrival{track: to, report: &rtcp.SenderReport{NTPTime: rtptime.NTP(time.Now()), RTPTime: timestamp}}

@@ -90,7 +90,7 @@ func appendProperties(b []byte, properties []property) []byte {
 // It stops without an error at a value that is truncated or of an unknown type, because peers
 // append values of their own to commands.
 func decodeAMF(b []byte) (values []any, err error) {
-	d := amfDecoder{cursor: cursor{rest: b}}
+	d := amfDecoder{rest: b}
 	for len(d.rest) > 0 {
 		values = append(values, d.value(1))
 	}

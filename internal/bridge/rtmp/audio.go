@@ -40,7 +40,7 @@ type audioTrack struct {
 
 func (a *audioTrack) decode(body []byte) (f bridge.Frame, err error) {
 	sound := body[0] >> 4
-	t := tag{cursor: cursor{rest: body[1:]}, codec: audioCodecs[sound], packet: packetFrame}
+	t := tag{rest: body[1:], codec: audioCodecs[sound], packet: packetFrame}
 	switch sound {
 	case soundEnhanced:
 		t.readEnhanced(int(body[0]&15), packetAudioMultitrack, audioFourCCs)

@@ -39,10 +39,8 @@ func cutToken(s string) (path, token string, found bool) {
 
 // cutLast separates the last of several elements from a path.
 func cutLast(path string) (before, last string) {
-	if i := strings.LastIndexByte(path, '/'); i >= 0 {
-		return path[:i], path[i+1:]
-	}
-	return path, ""
+	before, last, _ = strings.CutLast(path, "/")
+	return before, last
 }
 
 // remotePath returns the application and the stream name for a server. Without a secret, the name

@@ -37,7 +37,7 @@ func hasNALUnits(codec string) bool { return codec == frames.H264 || codec == fr
 
 // parseVideoTag returns the tag in a message that is not empty, and PTS minus DTS.
 func parseVideoTag(body []byte) (t tag, offset time.Duration) {
-	t = tag{cursor: cursor{rest: body[1:]}, packet: packetFrame}
+	t = tag{rest: body[1:], packet: packetFrame}
 	enhanced := body[0]&videoEnhanced != 0
 	if enhanced {
 		t.readEnhanced(int(body[0]&15), packetVideoMultitrack, videoFourCCs)

@@ -85,7 +85,7 @@ func interleave(channel byte, p interface{ Marshal() ([]byte, error) }) string {
 
 func packet(channel byte, seq uint16, timestamp uint32, payload string) string {
 	b, _ := hex.DecodeString(payload)
-	return interleave(channel, &rtp.Packet{Header: rtp.Header{Version: 2, Marker: true, PayloadType: 96, SequenceNumber: seq, Timestamp: timestamp}, Payload: b})
+	return interleave(channel, &rtp.Packet{Version: 2, Marker: true, PayloadType: 96, SequenceNumber: seq, Timestamp: timestamp, Payload: b})
 }
 
 // report says that the timestamp 0 belongs to a time.
@@ -116,8 +116,8 @@ var streams = map[string]struct{ input, want string }{
 	},
 	"another payload type between frames": {
 		setup(section("video", "H264/90000", "sprop-parameter-sets=Z0LgH9oKNkA=,aM48gA==")) + packet(0, 1, 0, "6588") +
-			interleave(0, &rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 112, SequenceNumber: 2}}) +
-			interleave(0, &rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 113, SequenceNumber: 3, SSRC: 1}}) + packet(0, 3, 3600, "419a"),
+			interleave(0, &rtp.Packet{Version: 2, PayloadType: 112, SequenceNumber: 2}) +
+			interleave(0, &rtp.Packet{Version: 2, PayloadType: 113, SequenceNumber: 3, SSRC: 1}) + packet(0, 3, 3600, "419a"),
 		"H264 0s " + keyframe + ",H264 40ms 00000002419a",
 	},
 	"back channel, metadata and an unsupported alternative": {
@@ -144,7 +144,7 @@ var streams = map[string]struct{ input, want string }{
 	"ADTS without AU headers": {setup(aacSection) + packet(0, 1, 0, "fff16040011ffc07"), "AAC 0s 07"},
 	"audio changes to another announced type": {
 		setup(strings.Replace(pcma, "AVP 96", "AVP 96 0", 1)) + packet(0, 1, 0, "01") +
-			strings.Repeat(interleave(0, &rtp.Packet{Header: rtp.Header{Version: 2}, Payload: []byte{2}}), audioTypeRun),
+			strings.Repeat(interleave(0, &rtp.Packet{Version: 2, Payload: []byte{2}}), audioTypeRun),
 		"PCMA 0s 01,PCMU 0s 02",
 	},
 	"LATM": {setup(section("audio", "MP4A-LATM/48000/2", "cpresent=0;config=400023203fc0")) + packet(0, 1, 0, "020102"), "AAC 0s 0102"},
@@ -198,7 +198,7 @@ func TestJoinedUnitsOfH265(t *testing.T) {
 		v := newVideo(encoding{video: true, name: "H265", rate: 90000}).(*video)
 		var units [][]byte
 		for i, payload := range payloads {
-			units, _ = v.split(rtp.Packet{Header: rtp.Header{SequenceNumber: uint16(i)}, Payload: []byte(payload)})
+			units, _ = v.split(rtp.Packet{SequenceNumber: uint16(i), Payload: []byte(payload)})
 		}
 		if got, want := fmt.Sprintf("%x", units), "[40010c 420155]"; got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -145,7 +145,7 @@ func TestIncompleteInputLeavesNoGarbage(t *testing.T) {
 const adtsWithCRC = "\xff\xf0\x54\x80\x01\x9f\xfc" + "\x00\x00" + "abc"
 
 func TestAudioAcrossPESPackets(t *testing.T) {
-	a, b := audioSplitter{stream: stream{codec: bridge.AAC}}, bytes.Repeat([]byte(adtsWithCRC), 4)
+	a, b := audioSplitter{codec: bridge.AAC}, bytes.Repeat([]byte(adtsWithCRC), 4)
 	got := a.split(a.split(nil, b[:20], 0, true), b[20:], time.Second, true)
 	var want []bridge.Frame
 	for _, ms := range []int{0, 32, 1000, 1032} {

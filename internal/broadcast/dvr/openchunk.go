@@ -33,7 +33,7 @@ type openChunk struct {
 
 // create starts a chunk for a piece, which it does not add.
 func (d *disk) create(s series, st stream, keep int, first segmenter.Piece) (*openChunk, error) {
-	c := &openChunk{chunk: chunk{chunkID: chunkID{millisOf(first.Date), st}, keep: keep}, series: s, disk: d, formats: map[digest]int{}}
+	c := &openChunk{chunkID: chunkID{millisOf(first.Date), st}, keep: keep, series: s, disk: d, formats: map[digest]int{}}
 	if err := c.createFiles(); err != nil {
 		return nil, errors.Join(err, c.close())
 	}

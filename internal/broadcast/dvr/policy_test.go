@@ -10,7 +10,7 @@ import (
 func TestVerdict(t *testing.T) {
 	const start, keep = millis(1_900_000_000_000), 3600
 	at := func(d time.Duration) millis { return start.add(d) }
-	c := chunk{chunkID: chunkID{from: start}, last: at(time.Minute), keep: keep}
+	c := chunk{from: start, last: at(time.Minute), keep: keep}
 	changed := func(after time.Duration, to int) dvrseries.Record {
 		return dvrseries.Record{Keeps: []dvrseries.KeepChange{{At: at(after).time(), From: keep, To: to}}}
 	}

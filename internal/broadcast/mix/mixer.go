@@ -57,7 +57,7 @@ func newMixer(s *Service, room string) *mixer {
 		woken: make(chan struct{}, 1), sources: map[string]*source{},
 	}
 	m.scene.Store(&scene{})
-	m.status.Store(&Status{Condition: Condition{State: Starting}, Node: s.cfg.Node})
+	m.status.Store(&Status{State: Starting, Node: s.cfg.Node})
 	return m
 }
 

@@ -154,12 +154,12 @@ func (s *Service) isWanted(room string) bool {
 func (s *Service) Status(room string) Status {
 	r, _ := s.cfg.Settings(room)
 	if r.Mix == nil {
-		return Status{Condition: Condition{State: Off}}
+		return Status{State: Off}
 	}
 	if m := s.mixer(room); m != nil {
 		return *m.status.Load()
 	}
-	status := Status{Condition: Condition{State: Idle}}
+	status := Status{State: Idle}
 	for _, name := range r.Mix.Sources {
 		status.Sources = append(status.Sources, uniform(name, Condition{State: Idle}))
 	}

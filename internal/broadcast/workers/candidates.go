@@ -57,7 +57,7 @@ func (p *Pool) candidates() []string {
 		load, _ := n.Registry.Load(m.Node)
 		list = append(list, candidate{id: m.Node, foreign: m.Region != n.Region, avoided: p.failures.count(m.Node) > 0, load: load})
 	}
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] }) //nolint:gosec // spreading jobs needs no secure randomness
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return order(list)
 }
 

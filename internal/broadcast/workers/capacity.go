@@ -65,7 +65,7 @@ func (h *headroom) refund(held *hold) {
 func (c *capacity) headroom() headroom {
 	status := c.load()
 	cores := cmp.Or(status.Cores, float64(runtime.GOMAXPROCS(0)))
-	h := headroom{Cost: encoder.Cost{Device: jobLimit}, slots: c.slots, overloaded: slices.Contains(status.Closed[:], true)}
+	h := headroom{Device: jobLimit, slots: c.slots, overloaded: slices.Contains(status.Closed[:], true)}
 	// A job may cost more than estimated, and one whose source is paused will resume.
 	estimated, measured := 0.0, status.Children*cores
 	for _, held := range c.holds {

@@ -16,8 +16,10 @@ import (
 // claimOf returns the claim for "CALLER ROOM PUBLICATION". Without a publication it is a reservation.
 func claimOf(name string, cores float64, displace func(error)) claim {
 	words := strings.Fields(name)
-	c := claim{cost: encoder.Cost{Cores: cores}, displace: displace}
-	c.claimant = claimant{fairshare.Holder{Credential: words[0], Identity: words[0]}, words[1], true}
+	c := claim{
+		cost: encoder.Cost{Cores: cores}, displace: displace,
+		claimant: claimant{fairshare.Holder{Credential: words[0], Identity: words[0]}, words[1], true},
+	}
 	if len(words) > 2 {
 		c.key = jobKey{room: words[1], publication: words[2]}
 	}

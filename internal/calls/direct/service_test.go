@@ -330,7 +330,7 @@ func FuzzReport(f *testing.F) {
 		c := &call{peers: map[string]*peer{"ann": p}}
 		c.update(&observation{
 			now: p.reported, settings: cluster.Room{Direct: true},
-			State:     events.State{Participants: []events.Participant{{Participant: "ann"}}, Publications: []events.Publication{{Publication: "ann"}}},
+			Participants: []events.Participant{{Participant: "ann"}}, Publications: []events.Publication{{Publication: "ann"}},
 			publisher: func(string) (access.Participant, bool) { return p.Person, true },
 		})
 		if s := c.status(); s.Limit < 1 || s.Limit > maxLimit || len(s.Standby) > 0 {

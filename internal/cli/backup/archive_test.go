@@ -59,10 +59,10 @@ func TestRestoreRefusesBadArchives(t *testing.T) {
 		{"not a file of sluice backup", []byte("http: 127.0.0.1:8080\n")},
 		{"not a file of sluice backup", archiveOf(t, regular("README", "text"))},
 		{"newer version", archiveOf(t, regular(manifestName, `{"format":2}`))},
-		{"at most 4 GiB", archiveOf(t, first, entry{Header: tar.Header{Name: "large", Size: maxSize + 1}})},
+		{"at most 4 GiB", archiveOf(t, first, entry{Name: "large", Size: maxSize + 1})},
 		{"inside the directory", archiveOf(t, first, regular("../../outside", "text"))},
 		{"inside the directory", archiveOf(t, first, regular(outside, "text"))},
-		{"not a regular file", archiveOf(t, first, entry{Header: tar.Header{Name: "node", Typeflag: tar.TypeSymlink, Linkname: parent}})},
+		{"not a regular file", archiveOf(t, first, entry{Name: "node", Typeflag: tar.TypeSymlink, Linkname: parent})},
 		{"outside the directory", archiveOf(t, first, regular("node/sluice.yaml", fmt.Sprintf("data: %q", outside)))},
 		{"unknown setting", archiveOf(t, first, regular("node/sluice.yaml", "future: 1"))},
 		{`lacks "node/keys.txt"`, archiveOf(t, regular(manifestName, `{"format":1,"files":{"node/keys.txt":"00"}}`), config)},
@@ -89,7 +89,7 @@ func TestUnpackAcceptsRepackedArchives(t *testing.T) {
 	t.Parallel()
 	const key = "secret"
 	repacked := archiveOf(t,
-		entry{Header: tar.Header{Name: "./", Typeflag: tar.TypeDir}},
+		entry{Name: "./", Typeflag: tar.TypeDir},
 		regular("./node/keys.txt", key),
 		regular("./"+manifestName, fmt.Sprintf(`{"format":1,"files":{"node/keys.txt":"%x"}}`, sha256.Sum256([]byte(key)))))
 	decompressed, err := gzip.NewReader(bytes.NewReader(repacked))

@@ -129,7 +129,7 @@ func (f *FileKeys) open(query url.Values, recording, part string) (_ *fileOwner,
 
 // mayRecord reports whether the token that a key describes still has the grant record.
 func (f *FileKeys) mayRecord(owner *fileOwner) bool {
-	p := Principal{lineage: lineage{Static: owner.Static}}
+	p := Principal{Static: owner.Static}
 	p.TokenID, p.Identity, p.Issued, p.Expires = owner.TokenID, owner.Identity, owner.Issued, owner.Expires
 	p.Grants = p.claims(owner.Room, []auth.Grant{auth.Record}).Grants()
 	if owner.Operator {

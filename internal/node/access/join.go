@@ -148,7 +148,7 @@ func (j *join) admit() (Principal, error) {
 
 // guest returns a new principal with the identity that the caller claims.
 func (j *join) guest(m method, can []auth.Grant, expires time.Time) Principal {
-	p := Principal{lineage: lineage{Joined: true, Claimed: true}}
+	p := Principal{Joined: true, Claimed: true}
 	p.TokenID, p.Identity, p.Name, p.Expires = newTokenID(m, j.room), j.Identity, j.Name, expires
 	p.Grants = p.claims(j.Room, can).Grants()
 	return p

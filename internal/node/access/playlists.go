@@ -56,7 +56,7 @@ func (l *Playlists) Authorize(ctx context.Context, c Credentials, key, name stri
 	room := lookupRoom(a.registry, name)
 	switch {
 	case c.Kind == auth.NoCredentials && l.IsPublic(room):
-		return Principal{lineage: lineage{Public: !a.isOpen(room)}}, false, nil
+		return Principal{Public: !a.isOpen(room)}, false, nil
 	case c.Kind == auth.NoCredentials && key != "":
 		signed = true
 		p, err = l.authorizeKey(ctx, key, name)

@@ -98,7 +98,7 @@ func TestRedirectKeys(t *testing.T) {
 func FuzzRedirectTicket(f *testing.F) {
 	now := time.Now()
 	others := redirectsOf("n1", signingKey("a", now.Add(-time.Minute)))
-	text, _ := others.sign(ticket{Node: "n1", Target: Target{Room: "demo"}}, now)
+	text, _ := others.sign(ticket{Node: "n1", Room: "demo"}, now)
 	f.Add(text)
 	f.Add("v1..")
 	f.Add("v1.e30.AAAA")

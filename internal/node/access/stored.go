@@ -15,7 +15,7 @@ func (p Principal) HolderName(room string) string { return p.Holder(room, netip.
 // that stored it. It has no identity or token: like a stream key, the work belongs to the room,
 // so it outlasts the revocation of its creator's token.
 func Stored(holderName string) Principal {
-	return Principal{lineage: lineage{stored: true, storedFor: holderName}}
+	return Principal{stored: true, storedFor: holderName}
 }
 
 // storedHolder returns the holder of stored work. Work without a known creator is counted by room.

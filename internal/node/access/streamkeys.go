@@ -157,7 +157,7 @@ func (a *Authority) parseStreamKey(ctx context.Context, secret string) (Principa
 	if !valid {
 		return Principal{}, errNoStreamKey
 	}
-	p := Principal{lineage: lineage{StreamKey: key.ID}}
+	p := Principal{StreamKey: key.ID}
 	p.Identity, p.TokenID = key.Identity(), key.Identity()
 	p.Grants = p.claims(room, []auth.Grant{auth.Publish}).Grants()
 	return p, nil

@@ -188,7 +188,7 @@ func (p Principal) WaitingID() string {
 func (a *Authority) Admit(ctx context.Context, p Principal, room string) (Joined, error) {
 	p.Since, p.Waiting = p.bearer().issued, time.Time{}
 	p.admit()
-	return (&join{JoinRequest: JoinRequest{Room: room}, authority: a, room: lookupRoom(a.registry, room)}).issue(ctx, p)
+	return (&join{Room: room, authority: a, room: lookupRoom(a.registry, room)}).issue(ctx, p)
 }
 
 // waitingWarnings describes what a room's waiting room does that its other settings hide.

@@ -27,7 +27,7 @@ func TestConnectionsOfAnEndedCallAdmitNobody(t *testing.T) {
 	f.Present = func(context.Context, Participant, string) bool { return true }
 	for ended, want := range map[string]bool{"2999-01-01T00:00:00Z": false, "2001-01-01T00:00:00Z": true} {
 		must(f.registry.PutEntry(t.Context(), cluster.Request{}, cluster.Entry{Table: callEndTable, Key: "r", Room: "r", Value: []byte(ended)}))
-		if got := f.isPresent(t.Context(), Principal{lineage: lineage{Claimed: true}}, "r"); got != want {
+		if got := f.isPresent(t.Context(), Principal{Claimed: true}, "r"); got != want {
 			t.Errorf("the call ended at %s: got present %t", ended, got)
 		}
 	}

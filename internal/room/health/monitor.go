@@ -225,7 +225,7 @@ func (m *Monitor) Verdict(info sfu.RoomInfo) Verdict {
 
 // sum combines what all nodes know of a room. m.mu must be held.
 func (m *Monitor) sum(room string, h *history) total {
-	t := total{sessions: sessions{Publishers: map[string]publisher{}}, awaitsEncoder: h.awaitsEncoder()}
+	t := total{Publishers: map[string]publisher{}, awaitsEncoder: h.awaitsEncoder()}
 	t.add(m.local, room)
 	for _, f := range m.peers {
 		if f.Rooms[room] != nil {

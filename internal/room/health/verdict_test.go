@@ -14,7 +14,7 @@ func liveRoom(publisherID string, delivery sfu.Trouble) sfu.RoomInfo {
 }
 
 func withPublisher(id, protocol string, cause session.Cause) total {
-	return total{sessions: sessions{Publishers: map[string]publisher{id: {Protocol: protocol, Cause: cause}}}}
+	return total{Publishers: map[string]publisher{id: {Protocol: protocol, Cause: cause}}}
 }
 
 func TestPoorLinkOfAnEncoder(t *testing.T) {

@@ -36,7 +36,7 @@ type comparison struct {
 
 func (w *world) check(o output) {
 	c := comparison{
-		rules: rules{script: w.script, output: o.name, causes: w.platform.causes},
+		script: w.script, output: o.name, causes: w.platform.causes,
 		found: map[*frame]sample{}, faults: map[string][]*frame{}, worst: map[string]time.Duration{},
 	}
 	c.checkSamples(o.samples)

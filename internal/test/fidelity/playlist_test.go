@@ -29,7 +29,7 @@ func (w *world) spanQuery() string {
 }
 
 func (w *world) playlist() output {
-	p := player{output: output{name: playlist}, loaded: map[string]bool{}}
+	p := player{name: playlist, loaded: map[string]bool{}}
 	for _, uri := range playlistURI.FindAllString(w.get(fixture.DVRIndex+w.spanQuery()), -1) {
 		w.load(&p, "/dvr/demo/"+uri)
 	}

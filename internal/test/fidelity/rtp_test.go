@@ -30,10 +30,11 @@ func (p *packetizer) packets(s *script, f *frame) (packets []*rtp.Packet) {
 	}
 	for i, payload := range payloads {
 		p.sequence++
-		packets = append(packets, &rtp.Packet{Payload: payload, Header: rtp.Header{
+		packets = append(packets, &rtp.Packet{
+			Payload: payload,
 			Version: 2, PayloadType: 96 + uint8(f.kind), SSRC: p.ssrc, Marker: i == len(payloads)-1,
 			SequenceNumber: p.sequence - 100, Timestamp: uint32(s.timestamp(f, f.pts, f.rate, 32)),
-		}})
+		})
 	}
 	return packets
 }

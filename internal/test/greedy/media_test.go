@@ -188,10 +188,11 @@ type packetizer struct {
 func (p *packetizer) packets(f frame) iter.Seq[*rtp.Packet] {
 	packet := func(ssrc uint32, payloadType uint8, clockRate int64, marker bool, payload []byte) *rtp.Packet {
 		p.sequence[ssrc]++
-		return &rtp.Packet{Payload: payload, Header: rtp.Header{
+		return &rtp.Packet{
+			Payload: payload,
 			Version: 2, Marker: marker, PayloadType: payloadType, SSRC: ssrc,
 			SequenceNumber: p.sequence[ssrc], Timestamp: uint32(f.at.Milliseconds() * clockRate / 1000),
-		}}
+		}
 	}
 	return func(yield func(*rtp.Packet) bool) {
 		if !yield(packet(audioSSRC, p.audioType, 48000, false, f.audio)) {

@@ -83,7 +83,7 @@ func (e *encoder) videoFrame(n int) (packets []*rtp.Packet) {
 	for i := range count {
 		e.seq++
 		packets = append(packets, &rtp.Packet{
-			Header:  rtp.Header{Version: 2, PayloadType: videoType, SSRC: videoSSRC, SequenceNumber: e.seq, Timestamp: uint32(n) * frameTicks, Marker: i == count-1},
+			Version: 2, PayloadType: videoType, SSRC: videoSSRC, SequenceNumber: e.seq, Timestamp: uint32(n) * frameTicks, Marker: i == count-1,
 			Payload: label{uint32(n), uint16(i), uint16(count)}.payload(max(32, min(maxPayload, int(size)-i*maxPayload))),
 		})
 	}
@@ -93,7 +93,7 @@ func (e *encoder) videoFrame(n int) (packets []*rtp.Packet) {
 
 func audioFrame(n int) *rtp.Packet {
 	return &rtp.Packet{
-		Header:  rtp.Header{Version: 2, PayloadType: opusType, SSRC: audioSSRC, SequenceNumber: uint16(n), Timestamp: uint32(n) * audioTicks},
+		Version: 2, PayloadType: opusType, SSRC: audioSSRC, SequenceNumber: uint16(n), Timestamp: uint32(n) * audioTicks,
 		Payload: label{frame: uint32(n)}.payload(audioPayload),
 	}
 }

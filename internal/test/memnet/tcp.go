@@ -74,8 +74,8 @@ type listener struct {
 func (l *listener) connect(from *Host) *conn {
 	n := from.network
 	source, _ := bind(n, n.listeners, netip.AddrPort{}) // port 0 is always free
-	client := &conn{endpoint: endpoint{network: n, at: source}, path: path{from, l.host}}
-	server := &conn{endpoint: endpoint{network: n, at: l.at}, path: path{l.host, from}, peer: client}
+	client := &conn{network: n, at: source, path: path{from, l.host}}
+	server := &conn{network: n, at: l.at, path: path{l.host, from}, peer: client}
 	client.peer = server
 	n.conns[client], n.conns[server] = struct{}{}, struct{}{}
 	l.backlog = append(l.backlog, server)

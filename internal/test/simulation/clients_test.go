@@ -26,7 +26,7 @@ const (
 	stampSize        = 19
 )
 
-var vp8 = webrtc.RTPCodecParameters{PayloadType: 96, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}}
+var vp8 = webrtc.RTPCodecParameters{PayloadType: 96, MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
 
 // client is a publisher or a viewer that reconnects: the product's Go client, or a standardClient.
 type client struct {

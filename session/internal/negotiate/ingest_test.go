@@ -26,8 +26,8 @@ func pionAnswers(t testing.TB, p *negotiate.IngestPlan) (string, error) {
 		codecs := []webrtc.RTPCodecParameters{{RTPCodecCapability: c.RTPCodecCapability, PayloadType: webrtc.PayloadType(c.PayloadType)}}
 		if c.RTXPayloadType != 0 {
 			codecs = append(codecs, webrtc.RTPCodecParameters{
-				RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeRTX, ClockRate: c.ClockRate, SDPFmtpLine: fmt.Sprintf("apt=%d", c.PayloadType)},
-				PayloadType:        webrtc.PayloadType(c.RTXPayloadType),
+				MimeType: webrtc.MimeTypeRTX, ClockRate: c.ClockRate, SDPFmtpLine: fmt.Sprintf("apt=%d", c.PayloadType),
+				PayloadType: webrtc.PayloadType(c.RTXPayloadType),
 			})
 		}
 		for _, c := range codecs {

@@ -39,7 +39,7 @@ func videoInbound(layers ...inboundLayer) (*inbound, *recorder) {
 	s.kind = "video"
 	s.codec = negotiate.Codec{
 		PayloadType: 96, RTXPayloadType: 97,
-		RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000},
+		MimeType: webrtc.MimeTypeVP8, ClockRate: 90000,
 	}
 	s.extensions = make(map[uint8]egress.ExtensionKind)
 	r := &recorder{}

@@ -125,11 +125,9 @@ func registerCodec(me *webrtc.MediaEngine, c negotiate.Codec) error {
 		return nil
 	}
 	err = me.RegisterCodec(webrtc.RTPCodecParameters{
-		RTPCodecCapability: webrtc.RTPCodecCapability{
-			MimeType:    webrtc.MimeTypeRTX,
-			ClockRate:   c.ClockRate,
-			SDPFmtpLine: fmt.Sprintf("apt=%d", c.PayloadType),
-		},
+		MimeType:    webrtc.MimeTypeRTX,
+		ClockRate:   c.ClockRate,
+		SDPFmtpLine: fmt.Sprintf("apt=%d", c.PayloadType),
 		PayloadType: webrtc.PayloadType(c.RTXPayloadType),
 	}, kind)
 	if err != nil {

@@ -18,7 +18,7 @@ type spliceFixture struct {
 }
 
 func newSpliceFixture() *spliceFixture {
-	s := &spliceFixture{splicedTrack: splicedTrack{kind: webrtc.RTPCodecTypeVideo, clock: 90000}}
+	s := &spliceFixture{kind: webrtc.RTPCodecTypeVideo, clock: 90000}
 	s.read = func(_ *webrtc.TrackRemote, p *rtp.Packet) { s.got = append(s.got, p) }
 	return s
 }
@@ -29,7 +29,7 @@ func framePackets(n int, seq uint16, ahead uint32) []arrival {
 	var list []arrival
 	for i := range 2 {
 		list = append(list, arrival{packet: &rtp.Packet{
-			Header:  rtp.Header{SequenceNumber: seq + uint16(2*n+i), Timestamp: uint32(n)*3000 + ahead, Marker: i == 1},
+			SequenceNumber: seq + uint16(2*n+i), Timestamp: uint32(n)*3000 + ahead, Marker: i == 1,
 			Payload: []byte{byte(n), byte(i)},
 		}})
 	}
@@ -175,7 +175,7 @@ func TestParseEvents(t *testing.T) {
 	last := ""
 	parseEvents(strings.NewReader("id: 4\nevent: reconnect\ndata: {\"url\":\"u\",\"rtp_offset\":7,\"new\":1}\n\n: x\n\nevent: active\ndata: {}\n\nevent: reconnect\ndata: {}\n"),
 		&last, func(m move) { got = append(got, m) })
-	if want := []move{{URL: "u", offsets: offsets{Video: 7}}}; !slices.Equal(got, want) || last != "4" {
+	if want := []move{{URL: "u", Video: 7}}; !slices.Equal(got, want) || last != "4" {
 		t.Errorf("got %+v up to %q, want %+v", got, last, want)
 	}
 }

@@ -29,7 +29,7 @@ type videoQueue struct {
 }
 
 func newVideoQueue() videoQueue {
-	return videoQueue{DecodeTimes: playout.DecodeTimes{Step: minStep, Rush: rushFactor}}
+	return videoQueue{Step: minStep, Rush: rushFactor}
 }
 
 // push adds the next frame in decoding order.

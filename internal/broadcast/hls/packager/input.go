@@ -84,7 +84,7 @@ func (s *inputs) read(ctx context.Context, in *input, source playout.Frames) {
 	var formatErr error
 	for at, f := range source {
 		track := f.Track
-		d := delivery{from: in, frame: frame{at: at, tick: f.Time, arrived: f.Arrived.Sub(s.Epoch), key: f.Key, data: f.Data}}
+		d := delivery{from: in, at: at, tick: f.Time, arrived: f.Arrived.Sub(s.Epoch), key: f.Key, data: f.Data}
 		if track.Kind == "audio" {
 			d.audio = track
 		} else if f.Key { // the format can change only at a keyframe

@@ -61,7 +61,7 @@ type videoQueue struct {
 }
 
 func newVideoQueue(codec string) *videoQueue {
-	return &videoQueue{DecodeTimes: playout.DecodeTimes{Step: minFrameStep / 2, Rush: rushFactor}, codec: codec, needKey: true}
+	return &videoQueue{Step: minFrameStep / 2, Rush: rushFactor, codec: codec, needKey: true}
 }
 
 // push adds the next frame in decoding order.

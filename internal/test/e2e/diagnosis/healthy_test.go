@@ -157,7 +157,7 @@ func sendTemporalLayers(t *testing.T, codec gatewaytest.Codec, track *webrtc.Tra
 			key := layer == 0 && keyframeRequested.Swap(false)
 			descriptor := []byte{0x90, 0x20, layer << 6} // X and S; T
 			packet := &rtp.Packet{
-				Header:  rtp.Header{Version: 2, Marker: true, SequenceNumber: uint16(n), Timestamp: uint32(n) * 3000},
+				Version: 2, Marker: true, SequenceNumber: uint16(n), Timestamp: uint32(n) * 3000,
 				Payload: append(descriptor, codec.Frame(n, key)[:50]...),
 			}
 			if err := track.WriteRTP(packet); err != nil && !errors.Is(err, io.ErrClosedPipe) {

@@ -95,7 +95,7 @@ func wantWholeClip(t *testing.T, v *gatewaytest.Viewer, sent func(n int) []byte)
 		f := fixture.NextFrame(t, v)
 		if f.Codec == "opus" {
 			packets++
-			if err := ogg.WriteRTP(&rtp.Packet{Header: rtp.Header{Timestamp: uint32(960 * packets)}, Payload: f.Data}); err != nil {
+			if err := ogg.WriteRTP(&rtp.Packet{Timestamp: uint32(960 * packets), Payload: f.Data}); err != nil {
 				t.Fatal(err)
 			}
 			continue

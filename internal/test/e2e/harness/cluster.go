@@ -70,7 +70,7 @@ func ClaimRoomOn(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, na
 // StartBroadcast starts a broadcast in a room that n owns.
 func StartBroadcast(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name string) Broadcast {
 	t.Helper()
-	b := Broadcast{Audience: Audience{Studio: gatewaytest.StartStudio(t, nil)}, Room: ClaimRoomOn(t, c, n, name)}
+	b := Broadcast{Studio: gatewaytest.StartStudio(t, nil), Room: ClaimRoomOn(t, c, n, name)}
 	b.Publisher = c.Publish(c.Balancer.URL+"/whip/"+b.Room, b.Studio)
 	b.Viewer = c.Play(c.Balancer.URL + "/whep/" + b.Room)
 	b.Seen = append(b.Seen, &b.Viewer.Seen)

@@ -111,7 +111,7 @@ func publishKnownBytes(t *testing.T, url string) (sent int64) {
 	testwait.Eventually(t, "the publisher is connected", func() bool { return pc.ConnectionState() == webrtc.PeerConnectionStateConnected })
 	time.Sleep(500 * time.Millisecond)
 	for i := range 50 {
-		must(track.WriteRTP(&rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: uint16(i), Timestamp: uint32(960 * i)}, Payload: make([]byte, 20+i)}))
+		must(track.WriteRTP(&rtp.Packet{Version: 2, SequenceNumber: uint16(i), Timestamp: uint32(960 * i), Payload: make([]byte, 20+i)}))
 		sent += int64(20 + i)
 	}
 	time.Sleep(500 * time.Millisecond)

@@ -34,7 +34,7 @@ type past struct {
 func storePast(t *testing.T, n fixture.Node) *past {
 	t.Helper()
 	p := &past{
-		Room: fixture.Room{T: t, Node: n}, recorder: fixture.Mint(t, fixture.ClaimsWith("producer", "demo", auth.Record, auth.Subscribe)),
+		T: t, Node: n, recorder: fixture.Mint(t, fixture.ClaimsWith("producer", "demo", auth.Record, auth.Subscribe)),
 		spans: map[string]fixture.DVRSpan{}, files: map[string][]string{},
 	}
 	n.CreateRoom(t, "all-admin-key", `{"name":"demo","hls":true,"dvr":{"viewers":true},"locked":true,"password":"pw-123456"}`)
