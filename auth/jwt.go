@@ -45,6 +45,7 @@ func verifyJWT(token string, policy *Policy, find keyFinder) (Grants, error) {
 	if len(token) > maxBearerLength {
 		return Grants{}, ErrInvalid
 	}
+	token = strings.TrimRight(token, "\r\n") // it may come from a file
 	var raw rawClaims
 	var findErr error
 	_, err := parser.ParseWithClaims(token, &raw, func(t *jwt.Token) (any, error) {

@@ -381,3 +381,14 @@ func otherSignature(t *testing.T, signature string) string {
 	s.Sub(n, s).FillBytes(raw[32:])
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
+
+// A program may pass a token as it has read it from a file.
+func TestTokenMayEndWithALineBreak(t *testing.T) {
+	t.Parallel()
+	token := sign(t, "HS256", []byte(secret), nil, good())
+	for _, end := range []string{"\n", "\r\n"} {
+		if _, err := keys(t, secret).Verify(t.Context(), token+end); err != nil {
+			t.Errorf("%q: %v", end, err)
+		}
+	}
+}
