@@ -59,6 +59,17 @@ func isValidID(id string) bool {
 // archive learns of a publisher slightly after its first packets.
 const lookBack = time.Second
 
+// roomOwner implements recorder.Config.Owner for one recording.
+type roomOwner struct {
+	archive *Archive
+	entry   *entry
+}
+
+func (o roomOwner) HasRoomLeft() bool {
+	r := o.archive.table.recordOf(o.entry)
+	return !r.Tentative && !o.archive.cfg.Owns(r.Room)
+}
+
 // startRecorder creates an entry for r and starts its recorder. It returns ErrRunning
 // if an entry other than replaces is recording the same media.
 func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Recorder, err error) {
@@ -70,7 +81,7 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 		OriginalAudio: a.cfg.OriginalAudio != nil && a.cfg.OriginalAudio(),
 	}
 	if a.cfg.Owns != nil {
-		cfg.HasRoomLeft = func() bool { return !a.table.recordOf(e).Tentative && !a.cfg.Owns(cfg.Room) }
+		cfg.Owner = roomOwner{archive: a, entry: e}
 	}
 	if r.Compose != "" {
 		cfg.KeyframeInterval = composeKeyframeInterval
