@@ -5,6 +5,7 @@ package compat
 import (
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
@@ -22,10 +23,38 @@ func TestGoAPI(t *testing.T) {
 	eachRelease(t, func(t *testing.T, dir string) {
 		t.Helper()
 		// apidiff exits 0 even when it finds changes.
-		if out := run(t, root, apidiff, "-m", "-incompatible", filepath.Join(dir, "api.zip"), current); out != "" {
-			t.Errorf("incompatible changes:\n%s", out)
+		out := run(t, root, apidiff, "-m", "-incompatible", filepath.Join(dir, "api.zip"), current)
+		for change := range strings.Lines(out) {
+			if change = strings.TrimSpace(change); !isRawMessageAlias(change) {
+				t.Errorf("incompatible change: %s", change)
+			}
 		}
 	})
+}
+
+// isRawMessageAlias reports whether apidiff's only complaint is that Go 1.27 has made
+// json.RawMessage an alias of jsontext.Value. Releases that were pinned with Go 1.26 have a defined type.
+func isRawMessageAlias(change string) bool {
+	const alias = "encoding/json.RawMessage"
+	_, types, _ := strings.Cut(change, ": changed from ")
+	before, after, _ := strings.Cut(types, " to ")
+	return strings.Contains(before, alias) && before == strings.ReplaceAll(after, "encoding/json/jsontext.Value", alias)
+}
+
+func TestOnlyTheAliasIsAccepted(t *testing.T) {
+	t.Parallel()
+	for change, want := range map[string]bool{
+		"- ./a.T.F: changed from encoding/json.RawMessage to encoding/json/jsontext.Value":            true,
+		"- ./a.F: changed from func(encoding/json.RawMessage) to func(encoding/json.RawMessage)":      true,
+		"- ./a.F: changed from func(encoding/json.RawMessage) to func(encoding/json.RawMessage, int)": false,
+		"- ./a.T.F: changed from encoding/json.RawMessage to []byte":                                  false,
+		"- ./a.F: changed from func(T) to func(T)":                                                    false,
+		"- ./a.T: old is comparable, new is not":                                                      false,
+	} {
+		if got := isRawMessageAlias(change); got != want {
+			t.Errorf("%s: got %v, want %v", change, got, want)
+		}
+	}
 }
 
 // buildAPIDiff returns the path of the apidiff that the module in the folder apidiff pins.
