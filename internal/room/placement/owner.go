@@ -242,20 +242,17 @@ func (o *Owner) removeLostSessions() {
 	for _, m := range members {
 		previous, known := o.incarnations[m.Node]
 		o.incarnations[m.Node] = m.Incarnation
-		restarted := known && previous != m.Incarnation
-		if restarted {
+		if known && previous != m.Incarnation {
 			o.mu.Lock()
 			o.restarts[m.Node] = time.Now()
 			o.mu.Unlock()
 		}
-		if m.Node != o.node.ID && (restarted || m.State == cluster.Dead) {
-			o.roomLog.Hub.Leave(func(id string) bool { return node.OfSession(id) == m.Node }, string(session.CauseNodeLost))
-		}
+		o.roomLog.NoteMember(m.Node, m.Incarnation, m.State == cluster.Dead)
 	}
 }
 
 // reannounceAfterRejoin restores this node's sessions in remote logs after it was wrongly
-// declared dead. It runs at a sweep, which gives the owners time to remove them first.
+// declared dead. It runs at a sweep, which gives owners of 0.5.0 or older time to remove them first.
 func (o *Owner) reannounceAfterRejoin() {
 	previous := o.incarnation
 	o.incarnation = o.node.Registry.Self().Incarnation

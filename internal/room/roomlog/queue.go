@@ -36,6 +36,9 @@ type queuedEvent struct {
 type batch struct {
 	Room   string        `json:"room"`
 	Events []queuedEvent `json:"events"`
+	// Node and Incarnation identify the sender. Releases up to 0.5.0 omit them.
+	Node        string `json:"node"`
+	Incarnation uint64 `json:"incarnation"`
 }
 
 // destination is where a queue delivers events.
@@ -94,7 +97,7 @@ func (q *queue) close() {
 	var rest []batch
 	q.mu.Lock()
 	for room, p := range q.rooms {
-		rest, p.events = append(rest, batch{room, p.events}), nil
+		rest, p.events = append(rest, batch{Room: room, Events: p.events}), nil
 	}
 	q.mu.Unlock()
 	for _, b := range rest {
@@ -260,7 +263,7 @@ func (q *queue) deliver(room string, p *pendingRoom) {
 	delay := minRetryDelay
 	for {
 		q.mu.Lock()
-		b := batch{room, p.events[:min(len(p.events), maxBatch)]}
+		b := batch{Room: room, Events: p.events[:min(len(p.events), maxBatch)]}
 		if len(b.Events) == 0 || p.holds > 0 || q.closed {
 			p.delivering = false
 			q.schedule(room, p)

@@ -47,6 +47,7 @@ type Log struct {
 	log      *slog.Logger
 	queue    *queue
 	withheld withheldStarts
+	members  members
 }
 
 // New returns a Log and registers its RPC handlers.
@@ -98,6 +99,7 @@ func (l *Log) receive(_ context.Context, b batch) error {
 	if !l.node.Owns(b.Room) {
 		return noderpc.ErrNotOwner
 	}
+	l.NoteMember(b.Node, b.Incarnation, false)
 	for _, e := range b.Events {
 		data, err := events.Decode(e.Type, e.Data)
 		if err != nil { // probably from a newer release
@@ -122,6 +124,7 @@ func (l *Log) send(ctx context.Context, b batch) error {
 	if !remote {
 		return noderpc.ErrNotOwner
 	}
+	b.Node, b.Incarnation = l.node.ID, l.node.Registry.Self().Incarnation
 	return l.rpc.Call(ctx, owner, pathEvents, b)
 }
 
