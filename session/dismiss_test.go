@@ -1,11 +1,14 @@
 package session_test
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/pion/logging"
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
@@ -24,6 +27,42 @@ func TestDismissedViewerEndsAtItsNextCheck(t *testing.T) {
 			w.ended(session.CauseDrained)
 			w.transport(webrtc.DTLSTransportStateClosed)
 		})
+	}
+}
+
+// dtlsLog notices a fatal alert, which pion's connection reports like close_notify.
+type dtlsLog struct {
+	logging.LeveledLogger
+
+	sawFatalAlert atomic.Bool
+}
+
+func (l *dtlsLog) NewLogger(scope string) logging.LeveledLogger {
+	l.LeveledLogger = logging.NewDefaultLoggerFactory().NewLogger(scope)
+	return l
+}
+
+func (l *dtlsLog) Tracef(format string, args ...any) {
+	if strings.Contains(fmt.Sprintf(format, args...), "<- Alert Fatal") {
+		l.sawFatalAlert.Store(true)
+	}
+}
+
+func TestOnlyDismissedViewerGetsAFatalAlert(t *testing.T) {
+	t.Parallel()
+	for _, isDismissed := range []bool{true, false} {
+		r := openRaw(t, newTable(t, nil))
+		r.join()
+		r.report()
+		if isDismissed {
+			r.session.Dismiss(session.CauseDrained, 0)
+		} else {
+			r.session.Close(session.CauseDrained)
+		}
+		r.awaitCloseNotify()
+		if got := r.dtlsLog.sawFatalAlert.Load(); got != isDismissed {
+			t.Errorf("dismissed: %v, got a fatal alert: %v", isDismissed, got)
+		}
 	}
 }
 

@@ -44,6 +44,7 @@ type rawViewer struct {
 	pipe      *rawPipe
 	repeat    time.Duration // retransmission interval of its flights
 	dtls      *dtls.Conn
+	dtlsLog   dtlsLog
 	out       *srtp.Context
 	readers   sync.WaitGroup
 	media     chan netip.AddrPort // local addresses at which media arrived
@@ -267,7 +268,7 @@ func (r *rawViewer) handshake(certs ...tls.Certificate) error {
 	r.dtls, err = dtls.ClientWithOptions(r.pipe, r.to,
 		dtls.WithCertificates(certs...), dtls.WithInsecureSkipVerify(true),
 		dtls.WithExtendedMasterSecret(dtls.RequireExtendedMasterSecret),
-		dtls.WithFlightInterval(r.repeat),
+		dtls.WithFlightInterval(r.repeat), dtls.WithLoggerFactory(&r.dtlsLog),
 		dtls.WithSRTPProtectionProfiles(dtls.SRTP_AEAD_AES_128_GCM))
 	if err != nil {
 		return err

@@ -49,8 +49,8 @@ func (v *Viewer) Revoke() {
 	}
 }
 
-// sendFatalAlert makes a resumed connection send a fatal alert. Pion has no method for that, but
-// responds with one to application data that is not encrypted.
+// sendFatalAlert makes a connection that was resumed with epochPlain send an encrypted fatal alert. Pion
+// has no method for that, but responds with one to application data that is not encrypted.
 func sendFatalAlert(conn *dtls.Conn, p *mux.Pipe, from netip.AddrPort) {
 	p.Push([]byte{recordData, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0}, from)
 	_ = conn.SetReadDeadline(time.Now().Add(resumeTimeout)) // never fails

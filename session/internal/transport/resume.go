@@ -167,21 +167,13 @@ func inspectRecords(b []byte) (seen recordSummary) {
 // dropConn discards the DTLS connection and keeps only the state needed to resume it.
 // Only the handshake goroutine calls it.
 func (v *Viewer) dropConn(hs *handshake, conn *dtls.Conn) {
-	// Mute first, because Close would send close_notify. Read the state afterwards, so
-	// that no record number can be used twice.
-	hs.pipe.Mute()
-	st, ok := conn.ConnectionState()
-	_ = conn.Close() // muted, so nothing is sent
+	state, _ := suspend(conn, hs.pipe) // an alert that has closed it is also in v.alerts
 	v.mu.Lock()
-	if ok {
-		st.PeerCertificates, st.IdentityHint, st.SessionID = nil, nil, nil
-		v.state = &st
-	}
-	v.handshake = nil
+	v.state, v.handshake = state, nil
 	closed := v.phase == phaseClosed
 	if !closed {
 		v.phase = phaseDropped
-		if v.data != nil && ok {
+		if v.data != nil && state != nil {
 			v.startData()
 		}
 		v.processAlert(time.Now())
@@ -223,7 +215,7 @@ func (v *Viewer) processAlert(now time.Time) {
 func (v *Viewer) decryptAlert(record []byte) bool {
 	v.resumeMu.Lock()
 	defer v.resumeMu.Unlock()
-	conn, p, err := v.resume()
+	conn, p, err := v.resume(epochEncrypted)
 	if err != nil {
 		v.group.log.Warn("cannot resume DTLS", "session", v.peer.SessionID, "err", err)
 		return false
@@ -236,17 +228,10 @@ func (v *Viewer) decryptAlert(record []byte) bool {
 	p.Push(record, from)
 	_ = conn.SetReadDeadline(time.Now().Add(resumeTimeout)) // never fails
 	_, _ = conn.Read(make([]byte, 64))
-	p.Mute()
-	// Read returns EOF either way, but Write reveals whether an alert closed the
-	// connection.
-	_, err = conn.Write(nil)
-	ended := errors.Is(err, dtls.ErrConnClosed)
-	_ = conn.Close() // muted, so nothing is sent
-	if ended {
-		v.mu.Lock()
-		v.peerClosed = true
-		v.mu.Unlock()
-	}
+	state, ended := suspend(conn, p) // it may have responded, which uses a record number
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.state, v.peerClosed = state, v.peerClosed || ended
 	return ended
 }
 
@@ -265,7 +250,11 @@ func (v *Viewer) sendCloseNotify() {
 	if silent {
 		return
 	}
-	conn, p, err := v.resume()
+	remoteEpoch := uint16(epochEncrypted)
+	if dismissed {
+		remoteEpoch = epochPlain
+	}
+	conn, p, err := v.resume(remoteEpoch)
 	if err != nil {
 		v.group.log.Warn("cannot resume DTLS", "session", v.peer.SessionID, "err", err)
 		return
@@ -279,18 +268,25 @@ func (v *Viewer) sendCloseNotify() {
 // resume creates a short-lived connection from the saved state. The connection reads at
 // most one datagram. The caller holds v.resumeMu, because the state includes the record
 // numbers.
-func (v *Viewer) resume() (*dtls.Conn, *mux.Pipe, error) {
+func (v *Viewer) resume(remoteEpoch uint16) (*dtls.Conn, *mux.Pipe, error) {
 	p := mux.NewPipe(v.group.mux, 1, v.write)
 	p.Limit = 1
-	conn, err := v.resumeOn(p)
+	conn, err := v.resumeOn(p, remoteEpoch)
 	return conn, p, err
 }
 
 // resumeOn creates a connection on p from the saved state. The caller holds v.resumeMu.
-func (v *Viewer) resumeOn(p *mux.Pipe) (*dtls.Conn, error) {
+func (v *Viewer) resumeOn(p *mux.Pipe, remoteEpoch uint16) (*dtls.Conn, error) {
 	v.mu.Lock()
 	to, st := net.UDPAddrFromAddrPort(v.pair), v.state
 	v.mu.Unlock()
+	if st == nil {
+		return nil, errors.New("session: resume DTLS: no state was saved")
+	}
+	st, err := rewind(st, remoteEpoch)
+	if err != nil {
+		return nil, fmt.Errorf("session: resume DTLS: %w", err)
+	}
 	conn, err := dtls.ResumeWithOptions(st, p, to, v.group.dtls.shared...)
 	if err != nil {
 		return nil, fmt.Errorf("session: resume DTLS: %w", err)

@@ -3,10 +3,7 @@ package transport
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"time"
-
-	"github.com/pion/dtls/v3"
 
 	"github.com/sluicemedia/sluice/session/internal/mux"
 )
@@ -76,7 +73,7 @@ func (v *Viewer) runData(ctx context.Context) (peerClosed bool) {
 	v.resumeMu.Lock()
 	defer v.resumeMu.Unlock()
 	pipe := mux.NewPipe(v.group.mux, dataQueue, v.write)
-	conn, err := v.resumeOn(pipe) //nolint:contextcheck // it does not wait for the network
+	conn, err := v.resumeOn(pipe, epochEncrypted) //nolint:contextcheck // it does not wait for the network
 	if err != nil {
 		v.group.log.Warn("cannot resume DTLS", "session", v.peer.SessionID, "err", err)
 		v.session.End(CauseInternal)
@@ -91,18 +88,10 @@ func (v *Viewer) runData(ctx context.Context) (peerClosed bool) {
 
 	v.data.channels.serveAssociation(ctx, conn, v.group.log, v.peer.SessionID)
 
-	// As in dropConn: mute, and only then read the record numbers.
-	pipe.Mute()
-	st, ok := conn.ConnectionState()
-	_, err = conn.Write(nil)
-	peerClosed = errors.Is(err, dtls.ErrConnClosed)
-	_ = conn.Close() // muted, so nothing is sent
+	state, peerClosed := suspend(conn, pipe)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.data.pipe, v.alerts.busy, v.peerClosed, v.state = nil, false, peerClosed, nil
-	if ok {
-		v.state = &st
-	}
+	v.data.pipe, v.alerts.busy, v.peerClosed, v.state = nil, false, peerClosed, state
 	if !peerClosed && v.phase == phaseDropped {
 		v.processAlert(time.Now()) //nolint:contextcheck // it does not wait for the network
 	}
