@@ -25,7 +25,8 @@ func TestGoAPI(t *testing.T) {
 		// apidiff exits 0 even when it finds changes.
 		out := run(t, root, apidiff, "-m", "-incompatible", filepath.Join(dir, "api.zip"), current)
 		for change := range strings.Lines(out) {
-			if change = strings.TrimSpace(change); !isRawMessageAlias(change) {
+			change = strings.TrimSpace(change)
+			if !isRawMessageAlias(change) {
 				t.Errorf("incompatible change: %s", change)
 			}
 		}
