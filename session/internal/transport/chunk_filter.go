@@ -24,18 +24,27 @@ const (
 	chunkForwardTSN = 192
 
 	paramResetRequest = 13
+
+	forwardTSNHeader, forwardTSNEntry     = 8, 4
+	resetRequestHeader, resetRequestEntry = 16, 2
 )
 
 // Limits on the control chunks of one association.
 const (
 	controlRate, controlBurst = 20, 100 // chunks a second; further ones are dropped
 	maxResetRequests          = 2 * maxChannels
+	// maxNamedStreams limits the streams that resets and FORWARD TSN chunks name. Pion remembers
+	// each, even if it was never opened.
+	maxNamedStreams = 16 * maxChannels
 	// maxReconfigPackets limits what the gateway sends. Pion responds to every pending reset
 	// request again for each chunk of data.
 	maxReconfigPackets = 2 * maxChannels * maxQueuedChunks
 )
 
-var errTooManyResets = errors.New("session: too many SCTP stream resets")
+var (
+	errTooManyResets  = errors.New("session: too many SCTP stream resets")
+	errTooManyStreams = errors.New("session: SCTP control chunks name too many streams")
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -52,6 +61,7 @@ type chunkFilter struct {
 	chunks  []byte // of packet that Read has yet to return
 	control *rate.Limiter
 	resets  []uint32 // sequence numbers of the client's reset requests
+	streams []uint16 // see maxNamedStreams
 }
 
 func newChunkFilter(conn net.Conn) *chunkFilter {
@@ -74,8 +84,14 @@ func (f *chunkFilter) Read(b []byte) (int, error) {
 		if kind := chunk[0]; kind != chunkData && kind != chunkSACK && kind != chunkForwardTSN && !f.control.Allow() {
 			continue
 		}
-		if chunk[0] == chunkReconfig {
+		switch chunk[0] {
+		case chunkReconfig:
 			f.countResets(chunk[chunkHeader:])
+		case chunkForwardTSN:
+			f.countStreams(chunk, forwardTSNHeader, forwardTSNEntry)
+		}
+		if len(f.streams) > maxNamedStreams {
+			return 0, errTooManyStreams
 		}
 		if len(f.resets) > maxResetRequests || f.reconfigsSent.Load() > maxReconfigPackets {
 			return 0, errTooManyResets
@@ -97,6 +113,16 @@ func (f *chunkFilter) countResets(params []byte) {
 		}
 		if seq := binary.BigEndian.Uint32(param[4:]); !slices.Contains(f.resets, seq) {
 			f.resets = append(f.resets, seq)
+		}
+		f.countStreams(param, resetRequestHeader, resetRequestEntry)
+	}
+}
+
+// countStreams remembers the stream that begins each entry of a chunk or parameter, until there are too many.
+func (f *chunkFilter) countStreams(element []byte, headerSize, entrySize int) {
+	for at := headerSize; at+entrySize <= len(element) && len(f.streams) <= maxNamedStreams; at += entrySize {
+		if id := binary.BigEndian.Uint16(element[at:]); !slices.Contains(f.streams, id) {
+			f.streams = append(f.streams, id)
 		}
 	}
 }

@@ -84,6 +84,31 @@ func TestChunkFilter(t *testing.T) {
 	}
 }
 
+func TestChunkFilterLimitsNamedStreams(t *testing.T) {
+	for name, chunkOf := range map[string]func(streams int) []byte{
+		"forward TSN": func(streams int) []byte {
+			value := make([]byte, 4)
+			for id := range uint32(streams) {
+				value = binary.BigEndian.AppendUint32(value, id<<16|7)
+			}
+			return sctpChunk(chunkForwardTSN, value)
+		},
+		"reset": func(streams int) []byte {
+			param := append(binary.BigEndian.AppendUint16([]byte{0, paramResetRequest}, uint16(16+2*streams)), make([]byte, 12)...)
+			for id := range uint16(streams) {
+				param = binary.BigEndian.AppendUint16(param, id)
+			}
+			return sctpChunk(chunkReconfig, param)
+		},
+	} {
+		allowed, excessive := sctpPacket(chunkOf(maxNamedStreams)), sctpPacket(chunkOf(maxNamedStreams+1))
+		got, err := readPackets(newChunkFilter(&packetSource{packets: [][]byte{allowed, allowed, excessive}}))
+		if len(got) != 2 || !errors.Is(err, errTooManyStreams) {
+			t.Errorf("%s: got %d packets and %v, want 2 and %v", name, len(got), err, errTooManyStreams)
+		}
+	}
+}
+
 func TestChunkFilterLimitsResetResponses(t *testing.T) {
 	f := newChunkFilter(&packetSource{packets: [][]byte{sctpPacket(sctpChunk(chunkData, nil))}})
 	for range maxReconfigPackets + 1 {
