@@ -61,7 +61,7 @@ func buildImage(r release, bundles []bundle, work string) (file, error) {
 			return file{}, err
 		}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{
-			Add: image, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: b.os, Architecture: b.arch}},
+			Add: image, Platform: &v1.Platform{OS: b.os, Architecture: b.arch},
 		})
 	}
 	dir := filepath.Join(work, "image")

@@ -80,15 +80,13 @@ func packageInfo(r release, arch string, format packageFormat, contents files.Co
 		Section: "net", Priority: "optional", Maintainer: "The Sluice project <" + homepage + ">", Homepage: homepage, License: license,
 		Description:     description + "\nSluice forwards live audio and video from publishers to viewers. It includes\na TURN server, recording and clustering.",
 		DisableGlobbing: true,
-		Overridables: nfpm.Overridables{
-			Depends: []string{format.useradd}, Recommends: []string{"ca-certificates", format.ffmpeg},
-			Contents: contents,
-			Scripts: nfpm.Scripts{
-				PreInstall: "deploy/package/preinstall.sh", PostInstall: "deploy/package/postinstall.sh",
-				PreRemove: "deploy/package/preremove.sh", PostRemove: "deploy/package/postremove.sh",
-			},
-			RPM: nfpm.RPM{BuildHost: "localhost"},
+		Depends:         []string{format.useradd}, Recommends: []string{"ca-certificates", format.ffmpeg},
+		Contents: contents,
+		Scripts: nfpm.Scripts{
+			PreInstall: "deploy/package/preinstall.sh", PostInstall: "deploy/package/postinstall.sh",
+			PreRemove: "deploy/package/preremove.sh", PostRemove: "deploy/package/postremove.sh",
 		},
+		RPM: nfpm.RPM{BuildHost: "localhost"},
 	})
 }
 
