@@ -6,6 +6,7 @@ package platforms_test
 
 import (
 	"bytes"
+	"debug/pe"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -103,11 +104,21 @@ func (p platform) build(t *testing.T, verb, pkg string) []string {
 func omitNetReset(t *testing.T, program string) {
 	t.Helper()
 	netReset, connReset := []byte{0xbb, 0x0f, 0, 0, 0x98}, []byte{0xbb, 0x0c, 0, 0, 0x98} // MOVL $code, BX
-	code, err := os.ReadFile(program)
-	if count := bytes.Count(code, netReset); err != nil || count > 1 {
-		t.Fatalf("got %v and %d uses of SIO_UDP_NETRESET, want at most one", err, count)
+	file, err := os.ReadFile(program)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if err := os.WriteFile(program, bytes.Replace(code, netReset, connReset, 1), 0o700); err != nil {
+	headers, err := pe.NewFile(bytes.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := headers.Section(".text") // data may have the same bytes
+	code := file[text.Offset:][:text.Size]
+	if count := bytes.Count(code, netReset); count > 1 {
+		t.Fatalf("got %d uses of SIO_UDP_NETRESET, want at most one", count)
+	}
+	copy(code, bytes.Replace(code, netReset, connReset, 1))
+	if err := os.WriteFile(program, file, 0o700); err != nil {
 		t.Fatal(err)
 	}
 }
