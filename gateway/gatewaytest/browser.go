@@ -44,7 +44,8 @@ type BrowserOptions struct {
 }
 
 // StartBrowser starts a browser that is closed when the test ends. One browser can open
-// any number of pages.
+// any number of pages, but at most three should show the camera at a time. They share its
+// four buffers, and the camera stops for all of them if each buffer is on display.
 func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 	t.Helper()
 	options := []chromedp.ExecAllocatorOption{

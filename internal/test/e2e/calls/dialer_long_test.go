@@ -156,7 +156,8 @@ func TestE2EDialer(t *testing.T) {
 	bob.Until(seesOthers(2))
 
 	// Answering a second call leaves the first, which goes on for the others.
-	dan := open("dan")
+	// One browser cannot serve a fourth camera.
+	dan := openPhone(t, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), url, "dan", harness.SilentCamera)
 	dan.dial("ann")
 	ann.WaitText("#ring-in", "Answering ends your current call.")
 	ann.Click("#ring-accept")
