@@ -1,12 +1,10 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/node"
@@ -32,9 +30,6 @@ const (
 	CurrentOrOperator
 )
 
-// preferTimeout is the longest that PreferCurrent delays a request.
-const preferTimeout = time.Second
-
 func (r *Route) consistency() Consistency {
 	switch {
 	case r.Consistency != 0:
@@ -52,17 +47,11 @@ func (r *Request) catchUp(n *node.Node, c Consistency) error {
 		return r.Stale
 	}
 	r.triedCatchUp = true
-	if c != PreferCurrent {
+	if c == PreferCurrent {
+		r.Stale = n.TryCatchUp(r.Context())
+	} else {
 		r.Stale = n.CatchUp(r.Context())
-		return r.Stale
 	}
-	timeout := preferTimeout
-	if n.Registry.Status().Leader == "" {
-		timeout = 0
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	r.Stale = n.CatchUp(ctx)
 	return r.Stale
 }
 

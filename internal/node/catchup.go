@@ -9,8 +9,12 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 )
 
-// catchUpTimeout limits CatchUp. Like a write, it outlasts an election.
-const catchUpTimeout = 3 * time.Second
+const (
+	// catchUpTimeout limits CatchUp. Like a write, it outlasts an election.
+	catchUpTimeout = 3 * time.Second
+	// tryCatchUpTimeout limits TryCatchUp.
+	tryCatchUpTimeout = time.Second
+)
 
 // syncRounds lets concurrent callers share one round trip to the leader.
 type syncRounds struct {
@@ -45,6 +49,28 @@ func (n *Node) CatchUp(ctx context.Context) error {
 		return nil
 	}
 	return n.rounds.wait(ctx, n.Registry.Sync)
+}
+
+// TryCatchUp is CatchUp for callers that continue if it fails. It gives up sooner, and
+// does not wait for an election.
+func (n *Node) TryCatchUp(ctx context.Context) error {
+	timeout := tryCatchUpTimeout
+	if n.Registry.Status().Leader == "" {
+		timeout = 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return n.CatchUp(ctx)
+}
+
+// FindOwner returns the owner of a room. It tries to catch up before it reports that there is
+// none, because a publisher can be live before a follower has applied its claim of the room.
+func (n *Node) FindOwner(ctx context.Context, room string) (owner cluster.Owner, owned bool) {
+	if owner, owned := n.Registry.Owner(room); owned {
+		return owner, true
+	}
+	_ = n.TryCatchUp(ctx) // without a leader, the local state is the best there is
+	return n.Registry.Owner(room)
 }
 
 // wait returns after a call of sync that began later than wait. sync must limit its own time.

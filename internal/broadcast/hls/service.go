@@ -186,7 +186,7 @@ func (s *Service) get(ctx context.Context, r Request, furthest source) (*Respons
 	s.misses.Add(1)
 	r = r.clone()
 	if r.mayStart() && s.node.Clustered() {
-		if _, owned := s.node.Registry.Owner(r.room); !owned {
+		if _, owned := s.node.FindOwner(ctx, r.room); !owned {
 			s.origin.cfg.Demand(ctx, r.room, "")
 		}
 	}

@@ -92,6 +92,8 @@ func (p *Placer) Place(ctx context.Context, o Offer) (node string, err error) {
 			return "", err
 		}
 		owner, owned = registry.Owner(o.Room)
+	} else if o.Viewer { // a publisher claims the room, which the leader decides
+		owner, owned = p.node.FindOwner(ctx, o.Room)
 	}
 	settings, _ := registry.Room(o.Room)
 	if !owned {

@@ -230,3 +230,27 @@ func TestIsolatedNodeDoesNotRejectNewCredentials(t *testing.T) {
 		there.Offer("", "/whep/demo", token)
 	})
 }
+
+// A standard player gives up if it is told that the room is not live.
+func TestStaleNodeFindsARoomThatHasJustGoneLive(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{"WHEP", "HLS"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			sim.Run(t, func(t *testing.T) {
+				c := startLaggingCluster(t)
+				leader, follower := c.nodes[onLeader], c.nodes[onFollower]
+				token := fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Publish, auth.Subscribe))
+				leader.CreateRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)
+				release := c.hold(t)
+				fixture.HLSPublish(t, leader, "demo", token, fixture.HLSVideo())
+				time.AfterFunc(500*time.Millisecond, release)
+				if protocol == "HLS" {
+					fixture.HLSGet(t, follower, "", fixture.HLSIndex, "Authorization", "Bearer "+token)
+				} else {
+					fixture.Room{T: t, Node: follower}.Offer("", "/whep/demo", token)
+				}
+			})
+		})
+	}
+}
