@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
+
+	"github.com/sluicemedia/sluice/internal/base/webhooksig"
 )
 
 // errOutage marks a service that is down, as opposed to one that sends an invalid
@@ -66,17 +66,15 @@ func (w *Webhook) newRequest(ctx context.Context, kind string, data any, now tim
 		return nil, err
 	}
 	id, timestamp := "msg_"+rand.Text(), strconv.FormatInt(now.Unix(), 10)
-	var signatures []string // the receiver must verify one of them
-	for _, secret := range w.secrets() {
-		signer, _ := standardwebhooks.NewWebhookRaw(secret) // accepts any key
-		signature, _ := signer.Sign(id, now, body)          // never fails
-		signatures = append(signatures, signature)
+	signature, err := webhooksig.Sign(w.secrets(), id, now, body)
+	if err != nil {
+		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "sluice")
 	req.Header.Set("Webhook-Id", id)
 	req.Header.Set("Webhook-Timestamp", timestamp)
-	req.Header.Set("Webhook-Signature", strings.Join(signatures, " "))
+	req.Header.Set("Webhook-Signature", signature)
 	return req, nil
 }
 

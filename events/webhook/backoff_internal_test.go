@@ -3,9 +3,7 @@ package webhook
 import (
 	"context"
 	"encoding/base64"
-	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -13,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
@@ -261,33 +257,6 @@ func checkModel(t *testing.T, seed uint64, e *endpoint, model map[string][]uint6
 	if len(e.idle)+inFlight != waiting || e.inFlight != inFlight {
 		t.Fatalf("seed %d: %d idle and %d in flight of %d rooms", seed, len(e.idle), e.inFlight, waiting)
 	}
-}
-
-// FuzzSignature checks that the Standard Webhooks library verifies every signature with
-// each secret, and with no other.
-func FuzzSignature(f *testing.F) {
-	f.Add([]byte(`{"seq":1}`), "evt_x_1", []byte("0123456789abcdef01234567"), int64(1_700_000_000))
-	f.Add([]byte{}, "", []byte{}, int64(0))
-	f.Fuzz(func(t *testing.T, body []byte, id string, raw []byte, seconds int64) {
-		if id == "" || strings.ContainsAny(id, "\r\n") || seconds < 0 || seconds > 1<<40 {
-			return
-		}
-		at := time.Unix(seconds, 0)
-		secrets := []Secret{raw, append([]byte("other"), raw...)}
-		headers := http.Header{}
-		headers.Set("webhook-id", id)
-		headers.Set("webhook-timestamp", fmt.Sprint(seconds))
-		headers.Set("webhook-signature", sign(secrets, id, at, body))
-		for i, secret := range append(secrets, append([]byte("wrong"), raw...)) {
-			verifier, err := standardwebhooks.NewWebhookRaw(secret)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := verifier.VerifyIgnoringTimestamp(body, headers); (err == nil) != (i < 2) {
-				t.Errorf("secret %d: %v", i, err)
-			}
-		}
-	})
 }
 
 // FuzzSecrets checks that parsed secrets are within the limits and that errors do not

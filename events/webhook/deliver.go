@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/webhooksig"
 )
 
 const (
@@ -76,10 +78,14 @@ func (o *Outbox) post(ctx context.Context, e *endpoint, id string, body []byte) 
 		return outcome{kind: unavailable, class: classUnreachable, failure: failureOf(err)}
 	}
 	now := time.Now()
+	signature, err := webhooksig.Sign(o.secretsOf(e), id, now, body)
+	if err != nil {
+		return outcome{kind: unavailable, class: classUnreachable, failure: failureOf(err)}
+	}
 	// Assign the map directly to keep the lower-case names of the specification.
 	req.Header["webhook-id"] = []string{id}
 	req.Header["webhook-timestamp"] = []string{strconv.FormatInt(now.Unix(), 10)}
-	req.Header["webhook-signature"] = []string{sign(o.secretsOf(e), id, now, body)}
+	req.Header["webhook-signature"] = []string{signature}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "sluice-webhook/1")
 	resp, err := o.client.Do(req)

@@ -92,3 +92,13 @@ func TestSecretsPerEndpoint(t *testing.T) {
 		t.Error("an endpoint without a secret is accepted")
 	}
 }
+
+// TestEmptySecret checks a secret that ParseSecrets rejects, but that a Go program can set.
+func TestEmptySecret(t *testing.T) {
+	t.Parallel()
+	url, next := capture(t)
+	cfg := fastConfig(t, url)
+	cfg.Secrets = []webhook.Secret{{}}
+	open(t, cfg).Put(event("garden", 1))
+	next().signedOnlyBy(t, "whsec_AAAA") // HMAC pads a key with zeros
+}

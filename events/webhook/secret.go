@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
-
-	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/sluicemedia/sluice/internal/base/text"
 )
@@ -52,15 +49,4 @@ func ParseSecrets(r io.Reader) ([]Secret, error) {
 		return nil, errors.New("there is no secret")
 	}
 	return secrets, nil
-}
-
-// sign returns the value of the webhook-signature header. It has one signature per
-// secret, so a receiver needs to know only one of them.
-func sign(secrets []Secret, id string, at time.Time, body []byte) string {
-	signatures := make([]string, len(secrets))
-	for i, secret := range secrets {
-		signer, _ := standardwebhooks.NewWebhookRaw(secret) // accepts any key
-		signatures[i], _ = signer.Sign(id, at, body)        // never fails
-	}
-	return strings.Join(signatures, " ")
 }
