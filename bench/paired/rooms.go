@@ -44,6 +44,12 @@ func generateRooms(ctx context.Context, generator string, srv *server, o options
 	return f, raw, err
 }
 
+// smallRoomFrameRate has no common factor with the large room's frame rate, so the small room's
+// frames arrive at every phase of the large room's. At the same rate, a run would measure only the
+// phase at which the two generators happened to start. It is high so that the p99 of a short window
+// rests on several frames.
+const smallRoomFrameRate = 119
+
 // generateWithSmallRoom is generate for one step, beside a room of two viewers.
 func generateWithSmallRoom(ctx context.Context, generator string, srv *server, o options, l load, window time.Duration) ([]figures, json.RawMessage, error) {
 	var small []figures
@@ -52,7 +58,8 @@ func generateWithSmallRoom(ctx context.Context, generator string, srv *server, o
 	running.Go(func() {
 		// The small room joins when half of the large one has, so that their windows coincide.
 		joins := time.Duration(float64(l.viewers[0]) / l.ramp * float64(time.Second))
-		small, _, smallErr = generate(ctx, generator, srv.room("small"), o, load{viewers: []int{2}, bitrate: cameraBitrate, sample: 1, extraSettle: joins / 2}, window)
+		smallLoad := load{viewers: []int{2}, bitrate: cameraBitrate, frameRate: smallRoomFrameRate, sample: 1, extraSettle: joins / 2}
+		small, _, smallErr = generate(ctx, generator, srv.room("small"), o, smallLoad, window)
 	})
 	steps, raw, err := generate(ctx, generator, srv, o, l, window)
 	running.Wait()
