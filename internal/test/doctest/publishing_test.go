@@ -62,7 +62,8 @@ func TestManualGStreamer(t *testing.T) {
 
 	vp8 := p.start("vp8enc")
 	p.awaitLive(local+"/v1/rooms/vp8", key, "VP8")
-	vp8.stop()
+	// whip-client sends its DELETE inside its handler for SIGTERM and SIGINT, where it can deadlock.
+	vp8.signal(syscall.SIGKILL)
 	p.start("x264enc")
 	p.awaitLive(demo, key, "H264", "opus")
 
