@@ -14,10 +14,6 @@ import (
 //go:embed openapi.yaml
 var openAPI []byte
 
-// parseWith is called by the file that internal/test/compat compiles into this
-// package to list all commands and flags.
-var parseWith = cli.ParseWith //nolint:unused // see above
-
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal starts a graceful shutdown and restores the default

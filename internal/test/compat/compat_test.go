@@ -1,14 +1,12 @@
 //go:build linux
 
-// Package compat checks that released interfaces and stored data keep working.
+// Package compat checks that the stored data of each release and the browser client keep working.
 package compat
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,19 +47,6 @@ func readFile(t *testing.T, path ...string) []byte {
 	data, err := os.ReadFile(filepath.Join(path...))
 	must(t, err)
 	return data
-}
-
-// run runs a program in dir and returns its standard output.
-func run(t *testing.T, dir, program string, args ...string) string {
-	t.Helper()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)
-	}
-	return strings.TrimSpace(string(out))
 }
 
 type request struct {

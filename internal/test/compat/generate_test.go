@@ -12,6 +12,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,11 +38,9 @@ func TestPin(t *testing.T) {
 	if *releaseName == "" || !filepath.IsAbs(*releaseSource) {
 		t.Fatal("-name and an absolute -source are required")
 	}
-	t.Setenv("GOFLAGS", "-trimpath")
 	out := t.TempDir()
-	g := &generator{t: t, program: build(t, *releaseSource), dir: t.TempDir()}
-	g.write(out, "surface.txt", strings.Join(surface(t, *releaseSource, g.program), "\n")+"\n")
-	g.write(out, "api.zip", publicAPI(t))
+	g := &generator{t: t, program: filepath.Join(t.TempDir(), "sluice"), dir: t.TempDir()}
+	run(t, *releaseSource, "go", "build", "-trimpath", "-buildvcs=false", "-o", g.program, ".")
 
 	var accept atomic.Bool
 	var received sync.Map
@@ -89,23 +88,17 @@ func TestPin(t *testing.T) {
 	}
 }
 
-// publicAPI returns apidiff's archive of the release, without the internal packages.
-func publicAPI(t *testing.T) string {
+// run runs a program in dir and returns its standard output.
+func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "api.zip")
-	run(t, *releaseSource, buildAPIDiff(t), "-m", "-w", file, module)
-	all, err := zip.OpenReader(file)
-	must(t, err)
-	defer all.Close()
-	var data bytes.Buffer
-	public := zip.NewWriter(&data)
-	for _, f := range all.File {
-		if !strings.Contains(f.Name, "/internal/") {
-			must(t, public.Copy(f))
-		}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)
 	}
-	must(t, public.Close())
-	return data.String()
+	return strings.TrimSpace(string(out))
 }
 
 // rejectLocalPaths fails if a file, or a file in an archive, names a directory of this machine.
