@@ -18,9 +18,6 @@ const (
 	// minChargedLog is the size from which a log has an account. Most logs are smaller, and each
 	// account adds to the cost of finding the largest caller.
 	minChargedLog = 4 << 10
-	// minShrunkLogs is how many bytes all logs together may hold although memory is short. Below it,
-	// dropping histories would free little, and make slow listeners ask for snapshots.
-	minShrunkLogs = 16 << 20
 	// unknownWriter is the credential of the logs that no client has written to. They count as one
 	// caller, or a tenant would be as many callers as it has rooms.
 	unknownWriter = "\x00\x00logs"
@@ -89,7 +86,10 @@ func (l *roomLog) updateAccount() {
 func (l *roomLog) shrink() {
 	l.mu.Lock()
 	defer l.unlock()
-	if allowance := l.account.Allowance(); l.account.Size() > allowance && l.hub.logBytes.Load() > minShrunkLogs {
+	if l.hub.cfg.Memory.IsNegligible(l.hub.logBytes.Load()) {
+		return // it would free little, and make slow listeners ask for snapshots
+	}
+	if allowance := l.account.Allowance(); l.account.Size() > allowance {
 		l.trim(int(allowance / 2))
 		l.senders.evictIdle(time.Now())
 	}

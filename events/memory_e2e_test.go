@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 )
 
@@ -57,4 +58,24 @@ func TestUnreadSnapshotsAreCharged(t *testing.T) {
 		time.Sleep(time.Minute) // the writes time out
 		wantCharged(t, ledger, 0, 0)
 	})
+}
+
+func TestHistoriesOfManyClientsEndNoPublisher(t *testing.T) {
+	for _, size := range []int64{500 << 10, ledgerLimit * 3 / 4} {
+		synctest.Test(t, func(t *testing.T) {
+			h, ledger := chargedHub(t)
+			publisher := ledger.Open(memory.Owner{Holder: honest, Room: "quiet"}, memory.Sessions)
+			publisher.OnEnd(publisher.Close)
+			publisher.Set(size)
+			for range 9 {
+				for i := range 200 {
+					name := fmt.Sprint("chat-", i)
+					sendLarge(t, h, name, 1, events.Draft{Holder: fairshare.Holder{Credential: name}})
+				}
+			}
+			if ratio := ledger.Usage(0).Ratio; publisher.Ended() || ratio > 1 {
+				t.Errorf("a publisher of %d bytes: got ended=%t at %.2f of the limit, want it kept within the limit", size, publisher.Ended(), ratio)
+			}
+		})
+	}
 }

@@ -173,6 +173,16 @@ func (a *Account) withParts() iter.Seq[*Account] {
 	}
 }
 
+// canEnd reports whether the account or a part has work that the ledger can end. Ledger.mu is held.
+func (a *Account) canEnd() bool {
+	for p := range a.withParts() {
+		if p.onEnd != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // sum returns the bytes of the account and its parts for one use. Ledger.mu is held.
 func (a *Account) sum(use Use) (size int64) {
 	for p := range a.withParts() {

@@ -73,21 +73,46 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	if l.load()-l.aboutToBeDropped(shrinking) > l.limit.Load() {
 		shrinking = append(shrinking, l.httpAccounts()...)
 	}
+	limit, critical := l.limit.Load(), l.pressure == Critical
+	over := l.load() > limit
 	shrinks := l.shrink(shrinking)
+	caches, queues := l.shrinkable(entries)
+	spread := l.load() > l.shortAt() && sumHoldings(caches) > l.largest.load
 	pause = l.rankingInterval()
 	l.mu.Unlock()
 	for _, shrink := range shrinks {
 		shrink()
 	}
-	for l.load() > l.limit.Load() {
-		if !l.end(l.overLimit) {
-			break
-		}
+	switch {
+	case over:
+		l.makeRoom(slices.Concat(caches, queues), entries, shrinking)
+	case spread: // the margin keeps the next charge from making memory short again
+		l.shrinkWhile(caches, func(int64) bool { return l.load() > l.shortAt()-limit/32 })
+	}
+	if critical { // measure ends work if this is not enough
+		l.shrinkWhile(slices.Concat(caches, queues), func(int64) bool { return true })
 	}
 	// Ended work may take a moment to free its memory, and must not keep waking Run meanwhile.
-	limit := l.limit.Load()
 	l.wakeAt.Store(max(limit, l.load()+limit/32))
 	return pause, room
+}
+
+// makeRoom brings the load within the limit. It ends admitted work only if shrinking others is not
+// enough. The accounts in shrinking have lost their allowances already. l.mu is not held.
+func (l *Ledger) makeRoom(others []holding, entries []entry, shrinking []*Account) {
+	l.mu.Lock()
+	exceeds := l.exceeds(entries, shrinking)
+	l.mu.Unlock()
+	mustEnd := l.shrinkWhile(others, exceeds)
+	choose := func(running []entry) (held []entry, goal int64) {
+		held, goal = l.overLimit(running)
+		return slices.DeleteFunc(held, func(e entry) bool { return e.use.isAdmitted() && !mustEnd }), goal
+	}
+	for l.load() > l.limit.Load() {
+		if !l.end(choose) {
+			return
+		}
+	}
 }
 
 // trueSince returns when a condition became true, or zero if it is false. previous is the last result.
@@ -100,11 +125,16 @@ func trueSince(condition bool, previous time.Time) time.Time {
 
 // aboutToBeDropped returns the bytes of the queues among accounts that have to shrink. A queue is
 // dropped only at its next packet, so it has a tick before others give way for it. l.mu is held.
-func (l *Ledger) aboutToBeDropped(shrinking []*Account) (size int64) {
+func (l *Ledger) aboutToBeDropped(shrinking []*Account) int64 {
 	if !l.overSince.IsZero() && time.Since(l.overSince) >= tickInterval {
 		return 0
 	}
-	for _, a := range shrinking {
+	return sumQueues(shrinking)
+}
+
+// sumQueues returns the bytes of the queues among accounts.
+func sumQueues(accounts []*Account) (size int64) {
+	for _, a := range accounts {
 		if a.use == Queues {
 			size += a.Size()
 		}
@@ -150,15 +180,11 @@ func (l *Ledger) rank(entries []entry) (held []entry) {
 	l.audiences = sumAudiences(entries, Sessions)
 	l.largest, held = largestCaller(entries)
 	l.ranked = time.Now()
-	if l.load() <= l.shortAt() && l.isTooSmallToBlame(l.largest) {
+	if l.IsNegligible(l.largest.load) {
 		l.largest, held = caller{}, nil
 	}
 	return held
 }
-
-// isTooSmallToBlame reports whether a caller holds too little to explain why the process is near
-// its limit although the ledger is not.
-func (l *Ledger) isTooSmallToBlame(c caller) bool { return c.load < l.limit.Load()/32 }
 
 // check returns ErrShort if the owner of an account may not start new work. l.mu is held.
 func (l *Ledger) check(a *Account) error {

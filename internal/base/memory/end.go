@@ -9,9 +9,13 @@ import (
 // overLimit chooses the entries that answer for what exceeds the limit, and how many of their bytes
 // must end. No admitted work ends for clients that have not been admitted, which have limits of
 // their own. A lagging audience has a tick to drop its queues, and then ends first, as does one
-// that has grown. l.mu is held.
+// that has grown, and clients that do not read their events. l.mu is held.
 func (l *Ledger) overLimit(entries []entry) (held []entry, goal int64) {
 	largest, held := largestCaller(slices.Clone(entries))
+	if l.IsNegligible(largest.load) {
+		largest = caller{}
+		held = ofLargestUse(entries)
+	}
 	excess := -l.limit.Load()
 	for _, e := range entries {
 		excess += e.load
@@ -29,13 +33,20 @@ func (l *Ledger) overLimit(entries []entry) (held []entry, goal int64) {
 	if grown := l.overgrown(entries, largest, excess); len(grown) > 0 {
 		return grown, excess
 	}
-	return held, min(excess, largest.load/4+1)
+	if unread := l.notReading(entries, largest); len(unread) > 0 && l.isFull() {
+		return unread, excess
+	}
+	var size int64
+	for _, e := range held {
+		size += e.load
+	}
+	return held, min(excess, size/4+1)
 }
 
 // underPressure chooses a quarter of the largest caller, unless that is too small to blame. l.mu is held.
 func (l *Ledger) underPressure(entries []entry) (held []entry, goal int64) {
 	largest, held := largestCaller(entries)
-	if l.isTooSmallToBlame(largest) {
+	if l.IsNegligible(largest.load) {
 		return nil, 0
 	}
 	return held, largest.load/4 + 1

@@ -2,8 +2,8 @@
 // the node.
 //
 // Nothing is limited while there is enough memory. When it is short, the largest caller gives
-// way in steps: its caches, windows and queues shrink, its new work is refused, and then its
-// sessions end (ADR 92).
+// way in steps: its caches, windows and queues shrink, and its new work is refused. Its sessions
+// end only after the caches and queues of the other callers have shrunk too (ADR 92).
 package memory
 
 import (

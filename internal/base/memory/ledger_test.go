@@ -80,17 +80,24 @@ func TestLargestCallerGivesWayInSteps(t *testing.T) {
 		if cached.Size() > mib || !isRefused(l, greedy) || session.Ended() {
 			t.Fatalf("got a cache of %d bytes, want it dropped, new work refused and the session kept", cached.Size())
 		}
-		if isRefused(l, honest) || isRefused(l, owner(3, "n", "n", "a")) {
-			t.Error("another caller was refused")
+		if isRefused(l, honest) || isRefused(l, owner(3, "n", "n", "a")) || kept.Allowance() != unlimited {
+			t.Error("another caller had to give way")
 		}
 
 		session.Set(95 * mib)
 		settle()
-		if !session.Ended() || other.Ended() || kept.Allowance() != unlimited {
-			t.Error("want the largest caller ended, and the other untouched")
+		if session.Ended() || kept.Size() != 0 {
+			t.Fatalf("got a cache of %d bytes for the other caller, want it dropped in place of the session", kept.Size())
 		}
-		if u := l.Usage(5); u.Heap != 9*mib || u.Ended != 1 || !slices.Equal(u.Rooms, []RoomUsage{{"b", 9 * mib}}) {
-			t.Errorf("got %+v, want only the other caller's 9 MiB", u)
+
+		kept.Set(2 * mib)
+		session.Set(101 * mib)
+		settle()
+		if !session.Ended() || other.Ended() {
+			t.Error("want only the largest caller ended")
+		}
+		if u := l.Usage(5); u.Heap != 3*mib || u.Ended != 1 || !slices.Equal(u.Rooms, []RoomUsage{{"b", 3 * mib}}) {
+			t.Errorf("got %+v, want only the other caller's 3 MiB, with a cache that is too small to help", u)
 		}
 	})
 }
@@ -125,8 +132,8 @@ func TestManySmallSessionsCountTogether(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := startLedger(t, nil)
-				session := hold(l, honest, Sessions, mib)
-				cached := cache(session, 15*mib)
+				session := hold(l, honest, Packets, 14*mib)
+				cached := cache(session, 2*mib)
 				for i := range 300 {
 					hold(l, nth(fmt.Sprint(i), i), Frames, mib)
 					synctest.Wait()
@@ -135,7 +142,7 @@ func TestManySmallSessionsCountTogether(t *testing.T) {
 				if got := l.Usage(0).Heap; got > 100*mib || got < 90*mib {
 					t.Errorf("got %d MiB in use, want just below 100", got/mib)
 				}
-				if session.Ended() || cached.Size() != 15*mib || isRefused(l, honest) {
+				if session.Ended() || cached.Size() != 2*mib || isRefused(l, honest) {
 					t.Error("the honest caller had to give way")
 				}
 				if !isRefused(l, nth("new", 300)) {
@@ -284,7 +291,7 @@ func TestAudienceAnswersForItsGrowth(t *testing.T) {
 					queue.Set(16 << 10)
 				}
 			}
-			settle()
+			time.Sleep(2 * tickInterval) // the queues have a tick to shrink
 			u := l.Usage(0)
 			if u.Ratio > 1 || cameras.Ended() != (grows == "cameras") || grows == "cameras" && u.Ended != 1 {
 				t.Errorf("growth of the %s: got %.2f of the limit, %d ended, the cameras among them: %t", grows, u.Ratio, u.Ended, cameras.Ended())
