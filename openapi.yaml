@@ -137,9 +137,11 @@ paths:
       summary: Play
       description: |
         Requires `subscribe` in the room, or no token if the room is public. Without a publication name, plays the room's program feed.
+        While the room has a `program`, a publication that is neither on air nor the mix requires a token. An anonymous session
+        ends with `token-revoked` when its publication is cut away.
 
-        If nothing is live, returns 409 with `Retry-After`. So does a room with several live publications and no program feed; the
-        problem's `publications` then names them. A room with `wait` returns 201 instead and starts the media when it becomes
+        If nothing is live, returns 409 with `Retry-After`. So does a room whose selected `program` is not live; the
+        problem's `publications` then names the live ones. A room with `wait` returns 201 instead and starts the media when it becomes
         available. An overloaded node returns 503 with `Retry-After`. So does one whose outgoing link has no capacity for the stream
         (`--max-egress`), unless another node can take the viewer.
 
@@ -3018,7 +3020,7 @@ components:
         status: { type: integer, minimum: 400, maximum: 599 }
         detail: { type: string, description: "What went wrong in this request, or else the remedy for the `type`." }
         request_id: { type: string, description: The same as the response's `X-Request-Id` header. }
-        publications: { type: array, items: { type: string }, description: "Only in `not-live`: the live publications, if there are several and none is the program feed. Omitted for anonymous viewers of a public room." }
+        publications: { type: array, items: { type: string }, description: "Only in `not-live`: the live publications, if none is the program feed. Omitted for anonymous viewers of a public room." }
     roomGrants: { type: array, minItems: 1, items: { type: string, enum: [publish, subscribe] } }
     streamKey:
       type: object
@@ -3074,7 +3076,7 @@ components:
         guests: { type: [array, "null"], minItems: 1, items: { type: string, enum: [publish, subscribe] }, description: "The grants that the password or an invite gives. Default: both." }
         public: { type: [boolean, "null"], description: Whether playing is allowed without a token. All other access is unchanged. }
         record: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` records every publication. Default: `off`." }
-        program: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication for viewers that name none. null: `main`, then the mix, or else the only live publication." }
+        program: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication for viewers that name none. Only `backup` replaces it, and anonymous viewers get only what is on air and the mix. null: `main`, then the mix, or else the oldest publication, which stays on air while it is live." }
         program_audio: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication that supplies the program feed's audio while it is live. null: the program feed's own audio." }
         backup: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication that replaces the program feed after 1 s without media, until the program feed has sent steadily for 10 s." }
         mix:

@@ -130,6 +130,7 @@ func (g *Gateway) openRooms(context.Context) error {
 		r, _ := g.node.Registry.Room(name)
 		return whep.Latency(r.Latency)
 	}
+	g.whep.IsAnonymous = func(l session.Labels) bool { return access.AdmissionOf(l).IsPublic() }
 	g.whep.IsEncrypted = func(name string) bool {
 		r, _ := g.node.Registry.Room(name)
 		return r.E2EE

@@ -1,6 +1,9 @@
 package sfu
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
 	// failoverSilence is how long the program must send no media before the backup
@@ -33,7 +36,8 @@ func (f *Follower) Program() (video, audio string) {
 }
 
 // SetProgram records the program of the node that the room is relayed from. Only the
-// publishers' node can measure their silence, so it decides when the backup is used.
+// publishers' node can measure their silence, so it decides when the backup is used. It also
+// chooses among the cameras.
 func (f *Follower) SetProgram(name string) {
 	r := f.room
 	r.mu.Lock()
@@ -76,31 +80,68 @@ func (r *room) chooseProgram(now time.Time) (changed bool) {
 	return true
 }
 
-// primary returns the first that is live of the selected program, "main" and the mix, or
-// else the only live publication apart from the backup and the program's audio.
+// primary returns the selected program if it is live. Without a selection, it returns the first that
+// is live of "main", the mix, a camera and the program's audio.
 func (r *room) primary() string {
 	s := &r.settings
 	switch {
 	case r.isLive(s.Program):
 		return s.Program
+	case s.Program != "":
+		return ""
 	case r.isLive(mainPublication) && s.Backup != mainPublication:
 		return mainPublication
 	case r.isLive(s.Mix) && s.Backup != s.Mix:
 		return s.Mix
 	}
-	only := ""
-	for name, p := range r.publications {
-		if p.live() && name != s.Backup && name != s.ProgramAudio {
-			if only != "" {
-				return ""
-			}
-			only = name
-		}
-	}
-	if only == "" && r.isLive(s.ProgramAudio) && !r.isLive(s.Backup) {
+	camera := r.chooseCamera()
+	if camera == "" && r.isLive(s.ProgramAudio) && !r.isLive(s.Backup) {
 		return s.ProgramAudio
 	}
-	return only
+	return camera
+}
+
+// chooseCamera returns the current primary while it is live, or else the oldest camera, or "".
+//
+// That choice depends on the room's history, so the publishers' node makes it for the others. While a room
+// moves, two nodes have publishers. Each keeps a local primary, or they could swap their choices forever.
+func (r *room) chooseCamera() string {
+	current, upstream := cmp.Or(r.failover.primary, r.program), r.failover.upstream
+	switch {
+	case r.isCamera(current) && !r.isRelayed(current):
+		return current
+	case r.isCamera(upstream) && r.isRelayed(upstream):
+		return upstream
+	case r.isCamera(current):
+		return current
+	}
+	awaitsUpstream := upstream != "" && !r.isLive(upstream) // publications are announced one by one
+	var oldest *publication
+	for name, p := range r.publications {
+		if !r.isCamera(name) || awaitsUpstream && r.isRelayed(name) {
+			continue
+		}
+		if oldest == nil || p.isOlderThan(oldest) {
+			oldest = p
+		}
+	}
+	if oldest == nil {
+		return ""
+	}
+	return oldest.name
+}
+
+// isCamera reports whether a publication is live, and neither the backup nor the program's audio.
+func (r *room) isCamera(name string) bool {
+	return r.isLive(name) && name != r.settings.Backup && name != r.settings.ProgramAudio
+}
+
+// isRelayed reports whether the publisher of a live publication is on another node.
+func (r *room) isRelayed(name string) bool { return r.publications[name].current.relayed != nil }
+
+// isOlderThan orders live publications by their start, and then by name.
+func (p *publication) isOlderThan(other *publication) bool {
+	return cmp.Or(p.current.startTime().Compare(other.current.startTime()), cmp.Compare(p.name, other.name)) < 0
 }
 
 func (r *room) isLive(name string) bool {
@@ -135,7 +176,7 @@ func (r *room) updateFailover(primary string, now time.Time) {
 		f.active = false
 	case primary == "":
 		f.active, f.steadySince = true, time.Time{}
-	case r.publications[primary].current.relayed != nil:
+	case r.isRelayed(primary):
 		f.active = f.upstream == backup
 	default:
 		f.update(r.isSending(primary, now), r.isSending(backup, now), now, &r.deadlines.program)

@@ -225,9 +225,10 @@ func TestMixIsTheProgramWithoutMain(t *testing.T) {
 func TestBackupPrecedesOtherPublications(t *testing.T) {
 	for primary, other := range map[string]string{"main": "guest", "stage": "main"} {
 		withMixer(t, func(m *mixer) {
-			s := Settings{Backup: "b"}
+			s, want := Settings{Backup: "b"}, other
 			if primary != "main" {
 				s.Program = primary
+				want = ""
 			}
 			m.configure(s)
 			m.run(time.Second)
@@ -238,9 +239,7 @@ func TestBackupPrecedesOtherPublications(t *testing.T) {
 			m.all[0].leave()
 			m.all = m.all[1:]
 			m.run(time.Second)
-			if info, _ := m.rs.Info("r"); info.Program != other {
-				m.t.Errorf("without the backup: got the program %q, want %q", info.Program, other)
-			}
+			m.wantProgram("without the backup", want)
 		}, primary, "b", other)
 	}
 }

@@ -117,8 +117,9 @@ func TestProgramSwitchWaitsForFirstKeyframe(t *testing.T) {
 	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
-		m.program("b")
 		b := m.add("b", vp8)
+		m.run(40 * time.Millisecond)
+		m.program("b")
 		m.run(2 * maxSwitchWait)
 		if got := fmt.Sprint(m.check()); got != "[a]" {
 			t.Errorf("got %s", got)
@@ -213,35 +214,23 @@ func TestProgramSwitchManyViewers(t *testing.T) {
 	}, "a", "b")
 }
 
-// While the configured program is offline, the default rule applies.
-func TestProgramSwitchFallback(t *testing.T) {
+// While the selected program is offline, its viewers wait for it.
+func TestProgramSwitchHasNoFallback(t *testing.T) {
 	withMixer(t, func(m *mixer) {
-		t := m.t
-		program := func(want string) {
-			t.Helper()
-			info, err := m.rs.Info("r")
-			if err != nil || info.Program != want {
-				t.Errorf("the program is %q (%v), want %q", info.Program, err, want)
-			}
-		}
 		m.run(time.Second)
-		program("guest")
 		m.program("absent")
-		program("main")
+		m.wantProgram("after a cut to an absent publication", "")
 		m.run(200 * time.Millisecond)
 		m.program("guest")
-		program("guest")
 		m.run(200 * time.Millisecond)
 		m.all[0].leave()
 		m.all = m.all[1:]
-		program("main")
+		m.wantProgram("after it left", "")
 		m.run(200 * time.Millisecond)
 		m.addLive("guest", true)
 		m.run(200 * time.Millisecond)
-		program("guest")
-		if got := fmt.Sprint(m.check()); got != "[guest main guest main guest]" {
-			t.Errorf("got %s", got)
-		}
+		m.wantProgram("after it returned", "guest")
+		m.wantReceived("throughout", "[guest]", "[guest]")
 	}, "guest", "main")
 }
 
@@ -436,8 +425,9 @@ func TestProgramSwitchFromSilentPublisher(t *testing.T) {
 	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
-		m.program("b")
 		m.add("b", vp8)
+		m.run(40 * time.Millisecond)
+		m.program("b")
 		m.run(maxSwitchWait + time.Second)
 		if got := fmt.Sprint(m.check()); got != "[a]" {
 			t.Errorf("got %s", got)

@@ -18,6 +18,7 @@ import (
 var (
 	ErrPublicationBusy = errors.New("sfu: the publication has another live publisher")
 	ErrNotLive         = errors.New("sfu: the publication is not live")
+	ErrOffAir          = errors.New("sfu: the viewer may play only what is on air")
 	ErrRoomNotFound    = errors.New("sfu: no such room")
 	ErrRoomExists      = errors.New("sfu: the room already exists")
 	ErrTooMany         = errors.New("sfu: the room is full")
@@ -102,10 +103,10 @@ type Settings struct {
 	Replace         bool // a new publisher may replace a live one
 	MaxPublications int  // 0 means the node's default
 	MaxViewers      int  // 0 means the node's default
-	// Program is the publication for viewers that name none, while it is live.
-	// Otherwise they receive "main" or the only live publication.
+	// Program is the publication for viewers that name none. Only Backup replaces it. If it is "",
+	// they receive "main", or else the publication that went live first, for as long as it is live.
 	Program string
-	// Mix is the publication that they receive if neither that nor "main" is live.
+	// Mix is the publication that they receive without a Program if "main" is not live.
 	Mix string
 	// Transcode says that a transcoder adds derived layers on demand. A viewer that
 	// lacks the publisher's codec but accepts H264 or VP8 then waits for them.

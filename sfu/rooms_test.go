@@ -434,7 +434,7 @@ func followProgram(t *testing.T) {
 	one := live(t, rs, "r", "one", ClaimConfig{})
 	program("one", one)
 	two := live(t, rs, "r", "two", ClaimConfig{})
-	program("", nil) // neither is main
+	program("one", one)
 	m := live(t, rs, "r", "main", ClaimConfig{})
 	program("main", m)
 	two.Close()
@@ -444,7 +444,7 @@ func followProgram(t *testing.T) {
 	one.Close()
 	program("", nil)
 	want := []string{
-		"publication.started one", "program.changed one", "publication.started two", "program.changed ",
+		"publication.started one", "program.changed one", "publication.started two",
 		"publication.started main", "program.changed main", "publication.stopped two",
 		"publication.stopped main", "program.changed one", "publication.stopped one", "program.changed ",
 	}

@@ -47,7 +47,7 @@ func (s *Subscription) steering() Steering {
 // Unlike with Select, it need not match a layer.
 //
 // When the publication changes, the old one stops at once, and the new one starts as for a
-// new viewer. So does a kind that resumes. Steer returns ErrName, ErrNotLive or ErrClosed,
+// new viewer. So does a kind that resumes. Steer returns ErrName, ErrOffAir, ErrNotLive or ErrClosed,
 // and then changes nothing.
 func (s *Subscription) Steer(edit func(*Steering), want *Selection) (cut Cut, err error) {
 	r := s.room
@@ -62,6 +62,8 @@ func (s *Subscription) Steer(edit func(*Steering), want *Selection) (cut Cut, er
 		switch {
 		case !validName(name):
 			return cut, ErrName
+		case !s.mayPlay(name):
+			return cut, ErrOffAir
 		case !r.isLive(name) && !r.settings.Wait:
 			return cut, ErrNotLive
 		}

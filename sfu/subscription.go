@@ -28,6 +28,9 @@ type SubscriptionConfig struct {
 	// Ended is called on its own goroutine when the room ends, or after Config.Linger
 	// without a publisher.
 	Ended func()
+	// OffAir, if not nil, limits the viewer to what is on air and to the mix while the room has a
+	// Settings.Program. It is called in place of Ended when the viewer's publication goes off air.
+	OffAir func()
 	// OnAir, if not nil, is called when the viewer's publication goes live or offline.
 	// The values alternate, starting with true. It is called in order, without locks,
 	// and must not block. A call may arrive after Ended or Close.
@@ -98,8 +101,8 @@ type sink struct {
 }
 
 // Subscribe registers a viewer. It returns ErrNotLive if the publication is not live
-// and Settings.Wait is unset, ErrRoomNotFound if there is no such room, and ErrTooMany
-// or ErrBudgetFull if the room or the budget is full.
+// and Settings.Wait is unset, ErrOffAir if the viewer may not play it, ErrRoomNotFound if there
+// is no such room, and ErrTooMany or ErrBudgetFull if the room or the budget is full.
 func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig) (*Subscription, error) {
 	if !validName(roomName) || publication != "" && !validName(publication) {
 		return nil, ErrName
@@ -114,6 +117,9 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	}
 	defer r.unlockAndNotify()
 	s := &Subscription{room: r, name: publication, cfg: cfg, selection: cfg.Resume.Selection}
+	if !s.mayPlay(publication) {
+		return nil, ErrOffAir
+	}
 	s.allocation.sub = s
 	s.setSteering(cfg.Steering)
 	live := s.isLive()
@@ -187,11 +193,11 @@ func (s *Subscription) Codecs() []webrtc.RTPCodecCapability {
 		}
 	}
 	for k := range kinds {
-		if t := s.publicationOf(k, p).current.choose(k, Selection{}, nil); t != nil {
+		if t := s.publicationOf(k, p).current.choose(k, Selection{}, nil); t != nil && !s.isWithheld(k) {
 			add(t.actualCodec())
 		}
 	}
-	if !p.current.hasLayers() {
+	if !p.current.hasLayers() || s.isWithheld(video) {
 		return codecs
 	}
 	for _, t := range p.current.layers[video] {
@@ -260,9 +266,12 @@ func (s *Subscription) Close() {
 }
 
 // end closes the subscription on behalf of the room and calls Ended.
-func (s *Subscription) end() {
-	if s.remove() && s.cfg.Ended != nil {
-		s.room.rooms.spawn(s.cfg.Ended)
+func (s *Subscription) end() { s.endWith(s.cfg.Ended) }
+
+// endWith closes the subscription and calls notify, which may be nil.
+func (s *Subscription) endWith(notify func()) {
+	if s.remove() && notify != nil {
+		s.room.rooms.spawn(notify)
 	}
 }
 
@@ -282,6 +291,10 @@ func (s *Subscription) remove() bool {
 
 // refresh rebinds the subscription, sends due notifications and applies its timeouts.
 func (s *Subscription) refresh(now time.Time) {
+	if !s.mayPlay(s.name) {
+		s.endWith(s.cfg.OffAir)
+		return
+	}
 	r := s.room
 	p := r.publications[s.target()]
 	s.bind(p, now)
@@ -335,10 +348,10 @@ func (s *Subscription) isLive() bool { return s.cfg.Speakers || s.room.isLive(s.
 // first so that it does not wait behind the video backlog.
 func (s *Subscription) bind(p *publication, now time.Time) {
 	var audioTrack *Track
-	if p != nil && !s.off[audio] {
+	if p != nil && !s.off[audio] && !s.isWithheld(audio) {
 		audioTrack = s.publicationOf(audio, p).current.choose(audio, Selection{}, nil)
 	}
-	if s.off[video] || s.cfg.Speakers {
+	if s.off[video] || s.cfg.Speakers || s.isWithheld(video) {
 		p, s.allocation.layer.Paused = nil, false
 	}
 	g := s.allocation.allocate(s.bestVideo(p, now), now)

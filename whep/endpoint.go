@@ -36,6 +36,9 @@ type Endpoint struct {
 	// IsEncrypted, if not nil, reports whether a room's media is encrypted end to end. Its viewers
 	// get no redundant audio, because a page decrypts a packet before the browser unpacks it.
 	IsEncrypted func(room string) bool
+	// IsAnonymous, if not nil, reports whether a viewer was admitted only because its room is public.
+	// See [sfu.SubscriptionConfig].OffAir for what it may play.
+	IsAnonymous func(labels session.Labels) bool
 	// AdmitRate, if not nil, is called before a viewer resumes audio or video, with its
 	// [sfu.Rooms.ExpectedRate] without and with that media. PostLayer returns its error.
 	AdmitRate func(labels session.Labels, from, to int64) error
@@ -146,15 +149,21 @@ func (e *Endpoint) open(
 	defer close(opened)
 	v := newViewer(video)
 	v.budget, v.speakers, v.latency = req.query.budget, req.query.speakers, req.query.latency
+	end := func(cause session.Cause) {
+		<-opened
+		v.end()
+		if s != nil {
+			s.Close(cause)
+		}
+	}
+	var offAir func()
+	if e.IsAnonymous != nil && e.IsAnonymous(setup.Labels) {
+		offAir = func() { end(session.CauseRevoked) }
+	}
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
-		Session: session.PublicID(setup.ID),
-		Ended: func() {
-			<-opened
-			v.end()
-			if s != nil {
-				s.Close(session.CauseRoomEnded)
-			}
-		},
+		Session:       session.PublicID(setup.ID),
+		Ended:         func() { end(session.CauseRoomEnded) },
+		OffAir:        offAir,
 		OnAir:         v.onLiveChanged,
 		LayersChanged: v.emitLayers,
 		Resume:        req.resume,

@@ -108,6 +108,9 @@ func classify(err error) (name, detail string) {
 	if e, ok := errors.AsType[*session.OfferError](err); ok {
 		return e.Problem, e.Detail
 	}
+	if errors.Is(err, sfu.ErrOffAir) {
+		return "unauthorized", "While a room has a program, only what is on air and the mix are public. Play the room without a publication, send a token, or reset the room's program."
+	}
 	if errors.Is(err, events.ErrTooManyRooms) {
 		return "too-many-listeners", "Create the room first, or try again in a minute (" + err.Error() + ")."
 	}

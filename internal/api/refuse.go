@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 // minSecretLength is that of a static key, in bytes. A shorter name may be part of any word.
@@ -30,7 +31,9 @@ func (s *Server) Refuse(protocol string, role session.Role, room string, from ne
 	}
 	switch t.Name { // their usual remedies name an HTTP header
 	case "unauthorized":
-		detail = "Add the key, as in " + keyExample(protocol) + "."
+		if !errors.Is(err, sfu.ErrOffAir) {
+			detail = "Add the key, as in " + keyExample(protocol) + "."
+		}
 	case "invalid-token":
 		detail = cmp.Or(detail, "Check the key for missing or added characters, such as a slash, or ask the operator for a new one.")
 	}

@@ -25,7 +25,7 @@ type roomSettings struct {
 	MemberProof     *string  `json:"member_proof,omitzero" enum:"token,name" env:"-" help:"Whether members need a token, or only their identity. By default, the node's --member-proof."`
 	Wait            *bool    `json:"wait,omitzero" negatable:"" env:"-" help:"Allow viewers to connect before the publisher."`
 	Conflict        *string  `json:"conflict,omitzero" enum:"reject,replace" env:"-" help:"What to do with a second publisher of a live publication. By default, reject."`
-	Program         *string  `json:"program,omitzero" placeholder:"NAME" env:"-" help:"Publication for viewers that name none. By default, main or the only live one."`
+	Program         *string  `json:"program,omitzero" placeholder:"NAME" env:"-" help:"Publication for viewers that name none. Only the backup replaces it. By default, main or the first to go live."`
 	Record          *string  `json:"record,omitzero" enum:"off,auto" env:"-" help:"With auto, every publication is recorded. By default, off."`
 	MaxPublications *int     `json:"max_publications,omitzero" placeholder:"N" env:"-" help:"Maximum number of publications. 0: the node's limit."`
 	MaxViewers      *int     `json:"max_viewers,omitzero" placeholder:"N" env:"-" help:"Maximum number of viewers. 0: the node's limit."`

@@ -35,7 +35,7 @@ type Listing struct {
 
 // ListingOf combines a room's settings with its state in the SFU.
 func ListingOf(r cluster.Room, info sfu.RoomInfo) Listing {
-	return Listing{Name: r.Name, Title: r.Title, Poster: r.Poster, Live: info.Live, Audience: audience.Of(info)}
+	return Listing{Name: r.Name, Title: r.Title, Poster: r.Poster, Live: info.Live && !info.IsOffAir(), Audience: audience.Of(info)}
 }
 
 // Directory lists the rooms that are both listed and public. It is safe for concurrent use.

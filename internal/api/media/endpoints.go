@@ -151,8 +151,8 @@ func (e *Endpoints) play(w http.ResponseWriter, r *api.Request) error {
 	}
 }
 
-// noProgram returns the error for a room without a program. It names the live
-// publications if there are several to choose from.
+// noProgram returns the error for a room whose program is not live. It names the
+// publications that are.
 func (e *Endpoints) noProgram(room string) error {
 	info, err := e.WHEP.Rooms.Info(room)
 	var live []string
@@ -161,13 +161,13 @@ func (e *Endpoints) noProgram(room string) error {
 			live = append(live, pub.Name)
 		}
 	}
-	if err != nil || len(live) < 2 {
+	if err != nil || len(live) == 0 {
 		return sfu.ErrNotLive
 	}
 	slices.Sort(live)
 	return &problem.Error{
 		Type: "not-live", Publications: live,
-		Detail: "Several publications are live, and no program is selected. Play one by name, such as /whep/" + room + "/" + live[0] + ", or set the room's program.",
+		Detail: "The selected program is not live. Play another publication by name, such as /whep/" + room + "/" + live[0] + ", or reset the room's program, or set its backup.",
 	}
 }
 

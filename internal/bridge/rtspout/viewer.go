@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/session"
@@ -74,15 +75,17 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 	v, id := &viewer{rooms: s.Rooms, queued: make(chan struct{}, 1)}, s.Sessions.NewID()
 	opened := make(chan struct{}) // closed once v.session has its final value
 	defer close(opened)
-	v.sub, err = s.Rooms.Subscribe(labels.Room, labels.Publication, sfu.SubscriptionConfig{
-		Session: session.PublicID(id),
-		Ended: func() {
-			<-opened
-			if v.session != nil {
-				v.session.Close(session.CauseRoomEnded)
-			}
-		},
-	})
+	end := func(cause session.Cause) {
+		<-opened
+		if v.session != nil {
+			v.session.Close(cause)
+		}
+	}
+	cfg := sfu.SubscriptionConfig{Session: session.PublicID(id), Ended: func() { end(session.CauseRoomEnded) }}
+	if access.AdmissionOf(labels).IsPublic() {
+		cfg.OffAir = func() { end(session.CauseRevoked) }
+	}
+	v.sub, err = s.Rooms.Subscribe(labels.Room, labels.Publication, cfg)
 	if err != nil {
 		return nil, err
 	}

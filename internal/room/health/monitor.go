@@ -212,7 +212,7 @@ func (m *Monitor) IsOverloaded() bool { return m.isOverloaded.Load() }
 
 // Verdict returns the verdict of the last sample of a room that this node owns.
 func (m *Monitor) Verdict(info sfu.RoomInfo) Verdict {
-	if !info.Live {
+	if !info.Live || info.IsOffAir() {
 		return Offline
 	}
 	m.mu.Lock()

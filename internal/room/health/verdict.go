@@ -52,6 +52,12 @@ func judge(info sfu.RoomInfo, t total) Judgment {
 		}
 		return Judgment{Verdict: Offline, Evidence: "Nothing is being published.", Remedy: "Start the encoder, or check the room's source."}
 	}
+	if info.IsOffAir() {
+		return Judgment{
+			Verdict: Offline, Evidence: fmt.Sprintf("The selected program, %s, is not live, so viewers of the room get nothing.", info.Settings.Program),
+			Remedy: "Start its encoder, put another publication on air, or set a backup.",
+		}
+	}
 	if t.overloaded != "" {
 		return Judgment{
 			Verdict: Node, Node: t.overloaded, Evidence: fmt.Sprintf("The node %s %s.", t.overloaded, t.overload),

@@ -106,7 +106,8 @@ export class InputManager {
     /** @param {string} selector */
     const child = (selector) => find(this.#element, selector);
     show(child('.none-published'), publications.length === 0);
-    show(child('.switcher'), publications.length > 1 || Boolean(room.backup || room.program_audio || room.mix));
+    const isOffAir = Boolean(room.program) && room.on_air?.video === null;
+    show(child('.switcher'), publications.length > 1 || isOffAir || Boolean(room.backup || room.program_audio || room.mix));
     drawMenu(this.#menu('.choose-audio'), this.#names, room.program_audio ?? '');
     drawMenu(this.#menu('.choose-backup'), this.#names, room.backup ?? '');
     const layouts = this.#menu('.choose-mix');

@@ -106,7 +106,7 @@ export class RoomPage {
       setText(this.#child('.attendance p'), [...names].join(', ') || 'Nobody is in this meeting.');
       this.#preview.stop();
     } else if (room.live || sources.some((source) => source.on_demand)) {
-      // Several cameras have no program unless one of them is called "main".
+      // A room has no program while its selected camera is not live.
       const camera = this.#kind === 'camera' ? room.on_air?.video ?? (sources.find((source) => source.state === 'live') ?? sources[0]).name : '';
       this.#preview.play(room, grants, camera);
     } else {

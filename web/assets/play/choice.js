@@ -64,9 +64,9 @@ export class PublicationChoice extends EventTarget {
     }
     $select('publications').value = selected;
     show($('publications'), options.length > 2);
-    if (playable || live.length < (selected ? 1 : 2)) this.#status.offer(null); // a single publication is the program
+    if (playable || live.length < (selected ? 1 : 2)) this.#status.offer(null); // a single publication is usually about to be the program
     else if (selected) this.#status.offer({ title: 'This publication is not live.', detail: 'Playback starts automatically when it goes live. You can also watch another one:' });
-    else this.#status.offer({ title: 'Choose what to watch.', detail: 'Several publications are live, and no program is selected.' });
+    else this.#status.offer({ title: 'Choose what to watch.', detail: 'The program feed is off air, but other publications are live.' });
   }
 
   /** @param {Choice} choice */

@@ -192,7 +192,7 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 	}
 	p.program, p.refreshed = program{playout.ReadProgram(p.follower, "")}, now
 	p.onAir = cmp.Or(p.program.Publication, p.onAir)
-	// A second publication can leave a room without a program while the first is still live.
+	// A cut to a publication that is not live leaves a room without a program, but does not end its show.
 	if p.program.Publication != "" || p.announced() && p.program.Live[p.onAir] {
 		p.lastLive = now
 	} else if absence := now - p.lastLive; absence >= p.cfg.ReconnectWindow() || !p.announced() && absence >= trackWait {

@@ -148,7 +148,7 @@ func TestE2EAdminTrustsACamera(t *testing.T) {
 	p.confirm(fmt.Sprintf("% X", sha256.Sum256(certificate.Certificate[0])))
 	p.WaitText("#camera-heading", "gate-2 is connected")
 	p.Click("#camera-done")
-	p.Until(`q('.overview sluice-player')?.getAttribute('publication') === 'gate'`) // the room has no program
+	p.Until(`q('.overview sluice-player')?.getAttribute('publication') === 'gate'`)
 	p.Click(".open-wall")
 	p.Until(`q('#wall-dialog').open && q('#wall-open').search === '?rooms=yard/gate,yard/gate-2'`)
 	p.Click("#wall-all")

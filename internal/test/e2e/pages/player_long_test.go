@@ -26,12 +26,13 @@ func TestE2EPlayerPublications(t *testing.T) {
 	p.WaitWidth(256)
 	p.Until(`q('#publications').hidden`)
 
-	// A second publication leaves the room without a program.
+	// The room has no program while the selected publication is not live.
 	named := s.Call(t, "POST", "/v1/rooms/studio/join", fmt.Sprintf(`{"identity":"close","name":%q}`, markup)).Token
 	second := s.Publish(t, "studio/close", named, 160)
-	p.WaitText("#notice", "no program is selected")
+	s.Call(t, "PATCH", "/v1/rooms/studio", `{"program":"stage"}`)
+	p.WaitText("#notice", "The program feed is off air")
 	p.Visit(s.URL + "/play/studio")
-	p.WaitText("#notice", "no program is selected")
+	p.WaitText("#notice", "The program feed is off air")
 	p.WaitText("#choices", "close · "+markup)
 	p.Until(`!q('#stage img:not(#poster), #stage b')`)
 	p.SaveScreenshot("play-no-program")
@@ -60,7 +61,7 @@ func TestE2EPlayerPublications(t *testing.T) {
 	p.SelectPublication("wide") // also resumes
 	p.WaitWidth(256)
 	p.SelectPublication("")
-	p.WaitText("#notice", "no program is selected")
+	p.WaitText("#notice", "The program feed is off air")
 	s.Call(t, "PATCH", "/v1/rooms/studio", `{"program":"close"}`)
 	p.WaitWidth(160)
 
@@ -73,24 +74,23 @@ func TestE2EPlayerPublications(t *testing.T) {
 	p.WaitWidth(256)
 
 	// With wait, the gateway accepts the offer and sends nothing.
-	s.Call(t, "PATCH", "/v1/rooms/studio", `{"program":null,"wait":true}`)
+	s.Call(t, "PATCH", "/v1/rooms/studio", `{"program":"stage","wait":true}`)
 	s.Publish(t, "studio/close", named, 160)
 	p.Until(`q('#publications').length === 3`)
 	p.Visit(s.URL + "/play/studio")
-	p.WaitText("#notice", "no program is selected")
+	p.WaitText("#notice", "The program feed is off air")
 	p.Until(`window.sluice.session.state === 'connected'`)
 	harness.CheckNoPageErrors(t, p.Page)
 }
 
-// A call has no program. Its participants are offered by name, and share the chat.
+// The participants of a call are offered by name, and share the chat.
 func TestE2EPlayerOfACall(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
 	s := harness.KeyedShow{URL: node.URL, Browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}
 	host := s.Open(s.URL + "/meet/call?name=Host&auto=1&audio=0&" + harness.TinyCamera)
 	s.Open(s.URL + "/meet/call?name=Guest&auto=1&audio=0&" + harness.TinyCamera)
 	p := s.Open(s.URL + "/play/call")
-	p.Until(`[...q('#choices').children].map((button) => button.innerText).join() === 'Guest,Host'`)
-	p.Click("#choices button")
+	p.Until(`[...q('#publications').options].map((option) => option.text).join() === 'Program,Guest,Host'`)
 	p.Until(harness.IsPlaying)
 	p.Click("#open-chat")
 	p.Chat("hello from the audience")

@@ -130,7 +130,7 @@ func TestNotLiveNamesThePublications(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
 		b := fixture.StartRoom(t)
-		b.Set(`{"wait":false,"public":true}`)
+		b.Set(`{"wait":false,"public":true,"program":"stage"}`)
 		play := func(path, token string) noProgramProblem {
 			headers := append(fixture.BearerOf(token), "Content-Type", "application/sdp")
 			return fixture.Decode[noProgramProblem](t, b.Node.Do(t, "POST", path, headers, fixture.Offer(t, webrtc.RTPTransceiverDirectionRecvonly)))
@@ -160,6 +160,7 @@ func TestNotLiveNamesThePublicationsOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
 		nodes := fixture.StartNodes(t, 2)
+		nodes[0].CreateRoom(t, "", `{"name":"demo","program":"stage"}`)
 		for _, name := range []string{"wide", "close"} {
 			gatewaytest.PublishClips(t, nodes[0].LocalURL()+"/whip/demo/"+name, gatewaytest.Way{},
 				&recordingtest.Sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Small)})

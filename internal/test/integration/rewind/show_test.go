@@ -162,10 +162,10 @@ func TestFramesAppearOnce(t *testing.T) {
 		if !slices.Equal(playlist, clip) {
 			t.Errorf("got %v in the playlist, and %v in the clip", runs(playlist), runs(clip))
 		}
-		// The first publication is on air again while the second is away.
+		// The first publication does not replace the second while that is away.
 		got, distinct := runs(playlist), slices.Compact(slices.Sorted(slices.Values(playlist)))
-		if len(distinct) != len(playlist) || len(got) != 5 || playlist[0] != 0 || !strings.HasPrefix(got[3], "20000-") {
-			t.Errorf("got %v, want five unbroken runs in which no frame repeats", got)
+		if len(distinct) != len(playlist) || len(got) != 3 || playlist[0] != 0 || !strings.HasPrefix(got[2], "20000-") {
+			t.Errorf("got %v, want three unbroken runs in which no frame repeats", got)
 		}
 	})
 }

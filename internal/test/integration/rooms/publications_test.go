@@ -72,7 +72,7 @@ func TestModeratePublications(t *testing.T) {
 			}
 			return ""
 		}
-		if p := roomProgram(); p != "" {
+		if p := roomProgram(); p != "one" && p != "two" {
 			t.Errorf("with two live and none chosen the program is %q", p)
 		}
 		if got := fixture.Decode[publicationJSON](t, patch(one, `{"program":true}`)); !got.Program || roomProgram() != "one" {
@@ -87,8 +87,9 @@ func TestModeratePublications(t *testing.T) {
 			t.Errorf("the program is %q, want two", p)
 		}
 		patch("/v1/rooms/demo/publications/two", `{"program":false}`)
-		if p := roomProgram(); p != "" {
-			t.Errorf("the program is %q, want none", p)
+		patch("/v1/rooms/demo", `{"backup":"two"}`) // it would stay on air if it were still selected
+		if p := roomProgram(); p != "one" {
+			t.Errorf("the program is %q, want one", p)
 		}
 		patch("/v1/rooms/demo", `{"program":"later"}`)
 		if p := roomProgram(); p != "later" {

@@ -93,3 +93,21 @@ func TestLimitsOfSetup(t *testing.T) {
 		c.wantEnd(11 * time.Second)
 	})
 }
+
+func TestAnonymousClientGetsOnlyWhatIsOnAir(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		r := startRoom(t)
+		r.Set(`{"public":true}`)
+		r.publish("main", "H264")
+		r.publish("slate", "H264")
+		main := r
+		main.url = r.url.JoinPath("main")
+		viewer := main.play("")
+		viewer.wantMedia()
+		r.Set(`{"program":"slate"}`)
+		viewer.wantEnd(time.Second)
+		main.dial("").do(401, "DESCRIBE", "", "")
+		main.play(viewerKey).wantMedia()
+		r.play("").wantMedia()
+	})
+}
