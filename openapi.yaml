@@ -17,7 +17,8 @@ info:
     return 400. Besides `application/json`, a JSON body may be sent as `application/x-www-form-urlencoded` (`curl -d`), and under
     `/v1` also as `text/plain` or without a content type.
 
-    Every `DELETE` under `/v1`, and `POST /v1/rooms/{room}/end`, returns 400 and changes nothing if its query is malformed, or if it has a time range or body that it would ignore.
+    Every `POST`, `PUT`, `PATCH` and `DELETE` under `/v1` returns 400 and changes nothing if its query is malformed, repeats a parameter, or has one that is not listed here.
+    So does a `DELETE`, or `POST /v1/rooms/{room}/end`, with a body that it would ignore.
     An empty body or `{}` is accepted.
   version: "1"
   license:
@@ -70,6 +71,7 @@ paths:
         publishers.
       parameters:
         - &ticket { name: ticket, in: query, schema: { type: string }, description: The ticket from another node's 307 redirect. }
+        - &publicationParam { name: publication, in: query, schema: { type: string }, description: "The publication, if the path names none. One that differs from the path's is refused." }
         - &region { name: region, in: query, schema: { type: string }, description: "The region that should serve the viewer or own the new room. Ignored if no node there has capacity." }
         - &moved { name: moved, in: query, schema: { type: string }, description: "From the URL of a `reconnect` event: analytics counts this session and the previous one as one. An invalid value is ignored." }
       requestBody: &offer
@@ -158,6 +160,7 @@ paths:
       security: [{}, { bearer: [] }]
       parameters:
         - *ticket
+        - *publicationParam
         - *region
         - *moved
         - { name: resume, in: query, schema: { type: string }, description: "From the URL of a `reconnect` event: the session starts on the previous one's layer. An invalid value is ignored." }
@@ -1721,7 +1724,7 @@ paths:
         - { name: transient, in: query, schema: { type: boolean }, description: Also send the room's events without a `seq`. }
         - { name: Last-Event-ID, in: header, schema: { type: string }, description: The `id` or `seq` of the last event received. }
         - { name: last_event_id, in: query, schema: { type: string }, description: "`Last-Event-ID` for clients that cannot set headers." }
-        - { name: ticket, in: query, schema: { type: string }, description: From the `events` URL of a join. Replaces the token. }
+        - &eventTicket { name: ticket, in: query, schema: { type: string }, description: From the `events` URL of a join. Replaces the token. }
       responses: &eventsResponses
         "101": { description: "A WebSocket (HTTP/1.1 only)." }
         "200":
@@ -1761,7 +1764,7 @@ paths:
 
         A participant, identified by `participant_key`, may address a message `to` another one. It is then not logged, and reaches
         nobody else. The errors are 404 `participant-not-found` for the addressee and 409 `not-a-participant` for the sender.
-      parameters: [*participantKey]
+      parameters: [*participantKey, *eventTicket]
       requestBody:
         content:
           application/json:
@@ -1829,7 +1832,7 @@ paths:
       tags: [rooms]
       summary: Change the client's participant state
       description: Requires the same grants as the room's events, and the `participant_key` of the client's stream. It counts as a message for the rate limits.
-      parameters: [*participantKey]
+      parameters: [*participantKey, *eventTicket]
       requestBody:
         content:
           application/json:
@@ -1850,7 +1853,7 @@ paths:
       tags: [rooms]
       summary: Leave the list of participants
       description: Requires the same grants as the room's events, and the `participant_key` of the client's stream, which ends. Sessions are not affected.
-      parameters: [*participantKey]
+      parameters: [*participantKey, *eventTicket]
       responses:
         "204": { description: The participant has left. }
         default: { $ref: "#/components/responses/problem" }
@@ -2524,7 +2527,7 @@ paths:
       description: |
         Requires the same grants as the room's events, and the `participant_key` of the client's stream. The client is a peer for the next 20 seconds.
         The event `direct.changed` has the result. The errors are 409 `direct-off` and `not-a-participant`, and 429 beyond one report a second.
-      parameters: [*participantKey]
+      parameters: [*participantKey, *eventTicket]
       requestBody:
         content:
           application/json:
@@ -2551,7 +2554,7 @@ paths:
       description: |
         Requires the same grants as the room's events, and the `participant_key` of the client's stream. It starts and ends a viewer's
         session as the reports of HLS do. The errors are 409 `direct-off` and `not-a-participant`, and 429 beyond the limits of `playerReport`.
-      parameters: [*participantKey]
+      parameters: [*participantKey, *eventTicket]
       requestBody:
         required: true
         content:

@@ -34,10 +34,10 @@ func (r *Route) consistency() Consistency {
 	switch {
 	case r.Consistency != 0:
 		return r.Consistency
-	case r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions, !strings.HasPrefix(r.Path, "/v1/"):
-		return Local
-	default:
+	case r.isControlWrite():
 		return Current
+	default:
+		return Local
 	}
 }
 

@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/json"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -17,20 +16,11 @@ func (r *Route) isDestructive() bool {
 	return r.Destructive || r.Method == http.MethodDelete && !strings.HasPrefix(r.Path, "/s/")
 }
 
-// checkDestructive refuses a malformed query, a time range or a narrowing body on a destructive route. The handler
-// would see none of them, and so delete more than the client meant.
+// checkDestructive refuses a narrowing body on a destructive route. The handler
+// would not see it, and so delete more than the client meant.
 func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
 	if !route.isDestructive() {
 		return nil
-	}
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return problem.Newf("query-malformed", "The query is malformed, so nothing was changed. Separate parameters with &, and escape semicolons and percent signs.")
-	}
-	for _, name := range rangeNames() {
-		if query.Has(name) && !route.ReadsRange {
-			return problem.Newf("query-malformed", "This request cannot be limited by %s, so nothing was changed. To erase old video, use DELETE /v1/rooms/{room}/dvr?to=TIME.", name)
-		}
 	}
 	body, err := r.ReadBody(w)
 	if err != nil {

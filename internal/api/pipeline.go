@@ -86,6 +86,9 @@ func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err
 	if served, err := s.locateAndAuthorize(w, r, route); served || err != nil {
 		return err
 	}
+	if err := checkQuery(r, route); err != nil {
+		return err
+	}
 	if err := checkDestructive(w, r, route); err != nil {
 		return err
 	}

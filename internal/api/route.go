@@ -33,6 +33,8 @@ type Route struct {
 	// Origin says which web pages may call a route under /v1 while the node has no
 	// authentication.
 	Origin OriginPolicy
+	// Query lists the query parameters of a write under /v1, which refuses all others.
+	Query []string
 	// Accepts is the media type that OPTIONS announces in Accept-Post, if any.
 	Accepts string
 	// Opens is the role of the session that the request opens, if any. Refusals of such
@@ -42,10 +44,8 @@ type Route struct {
 	// successful responses omit the headers that only a CORS preflight needs.
 	Frequent bool
 	// Destructive marks a route without a body that deletes or ends something, although its
-	// method is not DELETE. Like a DELETE, it refuses a malformed query and a body.
+	// method is not DELETE. Like a DELETE, it refuses a body.
 	Destructive bool
-	// ReadsRange marks a destructive route whose handler checks the times in the query itself.
-	ReadsRange bool
 	// DeletesVideo marks a destructive route of stored video, which refuses every field in a body.
 	DeletesVideo bool
 }

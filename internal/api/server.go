@@ -155,7 +155,9 @@ func Options(accepts string) Handler {
 func (s *Server) Routes() []Route { return slices.Clone(s.routes) }
 
 // Handler returns the handler for requests from clients.
-func (s *Server) Handler() http.Handler { return httpx.TrimTrailingSlash(s.withAliases(s.router)) }
+func (s *Server) Handler() http.Handler {
+	return httpx.TrimTrailingSlash(s.withAliases(withPublicationParam(s.router)))
+}
 
 // PeerHandler returns the handler for requests that other nodes proxy, whose paths are
 // canonical already.

@@ -43,7 +43,7 @@ func (h *Cluster) Routes() []api.Route {
 		{Method: "GET", Path: "/v1/cluster/snapshot", Auth: api.Operator, Handler: h.backup, Origin: api.TrustedOriginsAlways, Consistency: api.CurrentOrOperator}, // contains keys
 		{Method: "GET", Path: "/v1/nodes", Auth: api.Operator, Handler: h.listNodes},
 		{Method: "GET", Path: "/v1/nodes/:node", Auth: api.Operator, Place: h.placeDirect, Handler: h.getNode},
-		{Method: "DELETE", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.removeNode},
+		{Method: "DELETE", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.removeNode, Query: []string{"force"}},
 	}
 }
 

@@ -25,7 +25,7 @@ func (h *Direct) Routes() []api.Route {
 	owner := h.Locate.RoomOwner
 	return []api.Route{
 		{Method: "GET", Path: path, Location: owner, Auth: api.InRoom(auth.Moderate, auth.Admin), Handler: h.get},
-		{Method: "POST", Path: path + "/reports", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.report, Accepts: api.JSON, Consistency: api.Local},
+		{Method: "POST", Path: path + "/reports", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.report, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
 	}
 }
 

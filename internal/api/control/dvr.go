@@ -25,18 +25,15 @@ type DVR struct {
 func (h *DVR) Routes() []api.Route {
 	return []api.Route{{
 		Method: "DELETE", Path: "/v1/rooms/:room/dvr", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Record), Handler: h.erase,
-		ReadsRange: true, DeletesVideo: true,
+		Query: []string{"to"}, DeletesVideo: true,
 	}}
 }
 
 func (h *DVR) erase(w http.ResponseWriter, r *api.Request) error {
 	query, now := r.URL.Query(), time.Now()
 	before := now
-	for name, values := range query { // a mistake must not erase more than was meant
-		if name != "to" || len(values) > 1 {
-			return problem.Newf("query-malformed", "The only parameter is to, once. Everything before that time is erased.")
-		}
-		to, err := httpx.ParseTime(name, values[0], now, 24*time.Hour)
+	if query.Has("to") {
+		to, err := httpx.ParseTime("to", query.Get("to"), now, 24*time.Hour)
 		if err != nil {
 			return err
 		}

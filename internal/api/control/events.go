@@ -34,7 +34,7 @@ func (h *Events) Routes() []api.Route {
 	routes := []api.Route{
 		{Method: "GET", Path: "/v1/rooms/:room/events", Auth: participant, Handler: h.stream},
 		{Method: "GET", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.listMessages},
-		{Method: "POST", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.postMessage, Accepts: api.JSON, Consistency: api.Local},
+		{Method: "POST", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.postMessage, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
 	}
 	for i := range routes {
 		routes[i].Location, routes[i].Place, routes[i].Origin = h.Locate.RoomOwner, h.claimRoom, api.AnyOrigin

@@ -49,9 +49,6 @@ func (h *Orphans) adopt(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Orphans) erase(w http.ResponseWriter, r *api.Request) error {
-	if r.URL.RawQuery != "" {
-		return problem.Newf("query-malformed", "This erases all orphans of the room, and takes no parameter. To erase a part, adopt them first.")
-	}
 	found, err := h.DVR.Orphans(r.Context(), r.Room())
 	if err != nil {
 		return err

@@ -20,11 +20,14 @@ func (h *Events) participantRoutes() []api.Route {
 	owner := h.Locate.RoomOwner
 	return []api.Route{
 		{Method: "GET", Path: path + "/participants", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.listParticipants},
-		{Method: "PATCH", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.updateSelf, Accepts: api.JSON, Consistency: api.Local},
-		{Method: "DELETE", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.leave, Consistency: api.Local},
+		{Method: "PATCH", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.updateSelf, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
+		{Method: "DELETE", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.leave, Query: participantQuery(), Consistency: api.Local},
 		{Method: "DELETE", Path: path + "/participants/:participant/hand", Location: owner, Auth: api.InRoom(auth.Moderate), Handler: h.lowerHand, Consistency: api.Local},
 	}
 }
+
+// participantQuery returns the query parameters of a participant's writes.
+func participantQuery() []string { return []string{participantKeyParam, api.TicketParam} }
 
 // participantOf returns the id of the participant that the caller acts as, or "" if the
 // request has no participant key. The participant need not be in the room.

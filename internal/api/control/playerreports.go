@@ -26,8 +26,8 @@ type PlayerReports struct {
 // Routes returns the routes of the reports.
 func (h *PlayerReports) Routes() []api.Route {
 	return []api.Route{
-		{Method: "POST", Path: "/v1/rooms/:room/hls/stats", Auth: playlistViewer(h.Node), Place: h.placeHLS, Origin: api.AnyOrigin, Handler: h.hls, Accepts: api.JSON, Consistency: api.Local},
-		{Method: "POST", Path: "/v1/rooms/:room/direct/stats", Location: h.Locate.RoomOwner, Auth: participant, Origin: api.AnyOrigin, Handler: h.direct, Accepts: api.JSON, Consistency: api.Local},
+		{Method: "POST", Path: "/v1/rooms/:room/hls/stats", Auth: playlistViewer(h.Node), Place: h.placeHLS, Origin: api.AnyOrigin, Handler: h.hls, Query: []string{"key"}, Accepts: api.JSON, Consistency: api.Local},
+		{Method: "POST", Path: "/v1/rooms/:room/direct/stats", Location: h.Locate.RoomOwner, Auth: participant, Origin: api.AnyOrigin, Handler: h.direct, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
 	}
 }
 

@@ -23,12 +23,16 @@ type Remotes struct {
 func (h *Remotes) Routes() []api.Route {
 	list := "/v1/rooms/:room/" + string(h.Kind) + "s"
 	item, owner, admin := list+"/:"+h.param(), h.Locate.PreferRoomOwner, api.InRoom(auth.Admin)
+	var query []string
+	if h.Kind == remote.Source {
+		query = []string{"verify"}
+	}
 	return []api.Route{
 		{Method: "GET", Path: list, Location: owner, Auth: admin, Handler: h.list},
 		{Method: "GET", Path: item, Location: owner, Auth: admin, Handler: h.get},
 		// Even on an open node, a foreign page must not reach the addresses of --dial-allow.
-		{Method: "PUT", Path: item, Location: owner, Auth: admin, Handler: h.put, Origin: api.TrustedOriginsAlways},
-		{Method: "PATCH", Path: item, Location: owner, Auth: admin, Handler: h.patch, Origin: api.TrustedOriginsAlways},
+		{Method: "PUT", Path: item, Location: owner, Auth: admin, Handler: h.put, Query: query, Origin: api.TrustedOriginsAlways},
+		{Method: "PATCH", Path: item, Location: owner, Auth: admin, Handler: h.patch, Query: query, Origin: api.TrustedOriginsAlways},
 		{Method: "DELETE", Path: item, Location: owner, Auth: admin, Handler: h.delete},
 	}
 }

@@ -34,7 +34,7 @@ func (h *Tokens) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: "/v1/me", Auth: api.Authenticated, Handler: h.me, Origin: api.AnyOrigin},
 		// The credentials of a join can be in its body, so the handler checks them.
-		{Method: "POST", Path: "/v1/rooms/:room/join", Location: h.Locate.RoomOwner, Auth: api.Public, Handler: h.join, Origin: api.AnyOrigin, Accepts: api.JSON, Consistency: api.PreferCurrent},
+		{Method: "POST", Path: "/v1/rooms/:room/join", Location: h.Locate.RoomOwner, Auth: api.Public, Handler: h.join, Query: []string{"pass_lock"}, Origin: api.AnyOrigin, Accepts: api.JSON, Consistency: api.PreferCurrent},
 	}
 }
 

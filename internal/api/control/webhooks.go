@@ -40,8 +40,8 @@ func (h *Webhooks) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: path, Auth: webhookAdmin, Handler: h.list},
 		{Method: "GET", Path: path + "/dead", Auth: webhookAdmin, Place: place, Handler: h.listDead},
-		{Method: "POST", Path: path + "/dead/:letter/replay", Auth: webhookAdmin, Place: place, Handler: h.replay, Consistency: api.Local},
-		{Method: "POST", Path: path + "/replay", Auth: webhookAdmin, Place: place, Handler: h.replayAll, Consistency: api.Local},
+		{Method: "POST", Path: path + "/dead/:letter/replay", Auth: webhookAdmin, Place: place, Handler: h.replay, Query: []string{"node"}, Consistency: api.Local},
+		{Method: "POST", Path: path + "/replay", Auth: webhookAdmin, Place: place, Handler: h.replayAll, Query: []string{"node"}, Consistency: api.Local},
 		{Method: "POST", Path: path + "/test", Auth: webhookAdmin, Handler: h.test, Consistency: api.Local},
 	}
 }
