@@ -522,9 +522,9 @@ paths:
     delete:
       tags: [hls]
       summary: Erase a room's DVR video
-      description: Requires `record`. Erases everything before `to`, including the segment that contains that time. Running downloads of that video end, and live HLS restarts if it still serves video from before `to`. Any other parameter, a malformed query and a body are refused.
+      description: Requires `record`. Erases everything before `to`, including the segment that contains that time. Running downloads of that video end, and live HLS restarts if it still serves video from before `to`.
       parameters:
-        - { name: to, in: query, schema: { type: string }, description: "As for GET: a time without a zone is UTC, and a date includes that day. Default, and at most: now, which includes all video that has been received." }
+        - { name: to, in: query, schema: { type: string }, description: "As for GET, a time without a zone is UTC, but a date stands for its start. A time more than a day ahead is refused. Default, and at most: now, which includes all video that has been received." }
       responses:
         "204":
           description: The video is no longer served.

@@ -55,9 +55,6 @@ func (c *roomsCmd) runDVR(ctx context.Context, name string, stdout, stderr io.Wr
 	}
 }
 
-// maxEraseLead is how far in the future the time of an erasure may be. Tomorrow's date is no mistake.
-const maxEraseLead = 24 * time.Hour
-
 func (c *roomsCmd) erase(ctx context.Context, stdout, stderr io.Writer) error {
 	flags := c.DVR.Erase
 	path, to := flags.path("dvr"), "now"
@@ -66,9 +63,6 @@ func (c *roomsCmd) erase(ctx context.Context, stdout, stderr io.Writer) error {
 			return &statusError{statusNotRun, errors.New("--to: the time is empty")}
 		}
 		to = earliestReading(*flags.To, time.Local)
-		if at, err := httpx.ParseTime("to", to, time.Now(), 0); err == nil && time.Until(at) > maxEraseLead {
-			return &statusError{statusNotRun, fmt.Errorf("--to: %s is in the future, so nothing was erased; to erase everything, leave out --to", timestamp(at))}
-		}
 		path += "?" + url.Values{"to": {to}}.Encode()
 	}
 	if at, err := httpx.ParseTime("to", to, time.Now(), 0); err == nil { // otherwise the node refuses it

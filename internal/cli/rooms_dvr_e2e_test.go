@@ -57,7 +57,7 @@ func TestDVRCommands(t *testing.T) {
 	wantFiles(t, dir, "goal.mp4 show-"+clip.From.UTC().Format("20060102T150405Z")+".mp4")
 
 	rooms("dvr erase show --to=").expect(t, 2, "empty")
-	rooms("dvr erase show --to 2127-12-24").expect(t, 2, "2127-12-2", "in the future")
+	rooms("dvr erase show --to 2127-12-24").expect(t, 1, "2127-12-2", "in the future")
 	rooms("dvr erase show --to 30m").expect(t, 0, "erased up to 2", "Z")
 	rooms("dvr erase show --to 2020-01-31T18:00+01:00").expect(t, 0, "erased up to 2020-01-31T17:00:00Z")
 	rooms("dvr erase show --to "+span.From.UTC().Format(time.DateOnly)).expect(t, 0)

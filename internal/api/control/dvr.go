@@ -13,6 +13,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/room"
 )
 
+// maxEraseLead is how far in the future the time of an erasure may be. Tomorrow's date is no mistake.
+const maxEraseLead = 24 * time.Hour
+
 // DVR erases what rooms with dvr have stored.
 type DVR struct {
 	Locate *api.Locator
@@ -33,9 +36,12 @@ func (h *DVR) erase(w http.ResponseWriter, r *api.Request) error {
 	query, now := r.URL.Query(), time.Now()
 	before := now
 	if query.Has("to") {
-		to, err := httpx.ParseTime("to", query.Get("to"), now, 24*time.Hour)
+		to, err := httpx.ParseTime("to", query.Get("to"), now, 0) // a date means its start
 		if err != nil {
 			return err
+		}
+		if to.Sub(now) > maxEraseLead {
+			return problem.Newf("query-malformed", "%s is in the future, so nothing was erased. To erase everything, omit the time.", to.Format(time.RFC3339))
 		}
 		if to.Before(now) {
 			before = to

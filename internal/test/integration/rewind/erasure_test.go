@@ -338,3 +338,26 @@ func TestErasureCoversLiveHLSFromALateOwner(t *testing.T) {
 		}
 	})
 }
+
+func TestErasureTakesADateAsItsStart(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		room := fixture.Room{T: t, Node: fixture.Start(t, fixture.WithDVR)}
+		room.Node.CreateRoom(t, "", dvrRoom)
+		fixture.HLSPublish(t, room.Node, "demo", "", fixture.HLSVideo())
+		time.Sleep(15 * time.Second)
+		from := fixture.DVRSpans(t, room.Node)[0].From.UTC()
+		erase := func(problem string, day time.Time) {
+			room.Call(problem, http.MethodDelete, fixture.DVRList+"?to="+day.Format(time.DateOnly), "", "")
+		}
+		erase("", from)
+		erase("query-malformed", from.AddDate(0, 0, 3))
+		if spans := fixture.DVRSpans(t, room.Node); len(spans) != 1 || !spans[0].From.Equal(from) {
+			t.Fatalf("got %+v, want the video from %v", spans, from)
+		}
+		erase("", from.AddDate(0, 0, 1))
+		if spans := fixture.DVRSpans(t, room.Node); len(spans) != 0 {
+			t.Errorf("got %+v after an erasure up to tomorrow, want nothing", spans)
+		}
+	})
+}
