@@ -467,6 +467,7 @@ paths:
     parameters:
       - { $ref: "#/components/parameters/room" }
       - { name: ttl, in: query, schema: { type: integer, minimum: 1, maximum: 86400, default: 86400 }, description: The longest validity in seconds. }
+      - { name: record, in: query, schema: { type: boolean }, description: "`true` gives `dvr_url` a key, even in a public room, for all DVR video that the token may see, also by its grant `record`. Do not give that URL to viewers." }
     get:
       tags: [hls]
       summary: Get an HLS URL that needs no token
@@ -484,7 +485,7 @@ paths:
                 properties:
                   url: { type: string, description: "The multivariant playlist, with a key in its query unless the room is public." }
                   expires: { type: [string, "null"], format: date-time, description: "Null in a public room, whose URL has no key." }
-                  dvr_url: { type: string, description: "Only in a room with `dvr`: the DVR playlist. If the request had a token, the URL has a key, even in a public room, that gives access to the same DVR video as that token." }
+                  dvr_url: { type: string, description: "Only in a room with `dvr`: the DVR playlist. Without `record`, it has the same key as `url`, or none, and so plays only what viewers may see." }
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [hls], summary: Same as GET, responses: *hlsURL }
     options: *options

@@ -70,3 +70,14 @@ func withPublicationParam(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	})
 }
+
+// BoolParam parses an optional boolean query parameter.
+func (r *Request) BoolParam(name string) (bool, error) {
+	switch r.URL.Query().Get(name) {
+	case "1", "true":
+		return true, nil
+	case "", "0", "false":
+		return false, nil
+	}
+	return false, problem.Newf("query-malformed", "%s must be 1, true, 0 or false.", name)
+}

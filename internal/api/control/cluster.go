@@ -203,7 +203,7 @@ func (h *Cluster) nodeID(r *api.Request) string {
 
 // placeDirect forwards a request with the query parameter "direct" to the path's node.
 func (h *Cluster) placeDirect(w http.ResponseWriter, r *api.Request) (served bool, err error) {
-	direct, err := boolParam(r, "direct")
+	direct, err := r.BoolParam("direct")
 	if err != nil || !direct {
 		return false, err
 	}
@@ -225,7 +225,7 @@ func (h *Cluster) getNode(w http.ResponseWriter, r *api.Request) error {
 
 // removeNode removes a node from the cluster permanently.
 func (h *Cluster) removeNode(w http.ResponseWriter, r *api.Request) error {
-	force, err := boolParam(r, "force")
+	force, err := r.BoolParam("force")
 	if err != nil {
 		return err
 	}
@@ -250,15 +250,4 @@ func (h *Cluster) removeNode(w http.ResponseWriter, r *api.Request) error {
 		return problem.New("node-alive")
 	}
 	return noContent(w, err)
-}
-
-// boolParam parses an optional boolean query parameter.
-func boolParam(r *api.Request, name string) (bool, error) {
-	switch r.URL.Query().Get(name) {
-	case "1", "true":
-		return true, nil
-	case "", "0", "false":
-		return false, nil
-	}
-	return false, problem.Newf("query-malformed", "%s must be 1, true, 0 or false.", name)
 }

@@ -87,7 +87,7 @@ func (h *Drain) undo(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Drain) get(w http.ResponseWriter, r *api.Request) error {
-	watch, err := boolParam(r, "watch")
+	watch, err := r.BoolParam("watch")
 	if err != nil {
 		return err
 	}

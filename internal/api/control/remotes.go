@@ -116,7 +116,7 @@ func (h *Remotes) readChange(w http.ResponseWriter, r *api.Request) (remote.Patc
 		return change, err
 	}
 	if h.Kind == remote.Source {
-		change.Verify, err = boolParam(r, "verify")
+		change.Verify, err = r.BoolParam("verify")
 		if err != nil {
 			return change, err
 		}

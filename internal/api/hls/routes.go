@@ -250,34 +250,44 @@ func (h *Handlers) url(w http.ResponseWriter, r *api.Request) error {
 			return problem.Newf("query-malformed", "ttl must be a number of seconds from 1 to %.0f.", access.MaxPlaylistKeyLife.Seconds())
 		}
 	}
+	record, err := r.BoolParam("record")
+	if err != nil {
+		return err
+	}
 	room, err := h.room(r)
 	if err != nil {
 		return err
 	}
-	view := urlView{URL: h.BaseURL + "/hls/" + room.Name + "/" + hls.Index}
-	if h.Playlists.IsPublic(room) {
-		view.URL = r.Rebase(view.URL)
-	} else {
-		key, until, err := h.Playlists.Sign(r.Context(), r.Caller, room, life)
+	var view urlView
+	var key string
+	if !h.Playlists.IsPublic(room) {
+		var until time.Time
+		key, until, err = h.Playlists.Sign(r.Context(), r.Caller, room, life)
 		if err != nil {
 			return err
 		}
-		view.URL += "?" + keyParam + "=" + key
 		view.Expires = new(httpx.Time(until))
 	}
-	if room.DVR != nil { // with a key of its own, so that the live URL can be given to viewers
-		key, err := h.Playlists.SignPast(r.Context(), r.Caller, room, life)
-		if err != nil {
-			return err
+	view.URL = h.indexURL(r, "/hls/", key)
+	if room.DVR != nil {
+		if record { // otherwise both URLs can be given to viewers
+			key, err = h.Playlists.SignPast(r.Context(), r.Caller, room, life)
+			if err != nil {
+				return err
+			}
 		}
-		view.DVRURL = h.BaseURL + "/dvr/" + room.Name + "/" + hls.Index
-		if key != "" {
-			view.DVRURL += "?" + keyParam + "=" + key
-		} else {
-			view.DVRURL = r.Rebase(view.DVRURL)
-		}
+		view.DVRURL = h.indexURL(r, "/dvr/", key)
 	}
 	return httpx.WriteJSON(w, http.StatusOK, view)
+}
+
+// indexURL returns the URL of the room's live or stored multivariant playlist. key may be "".
+func (h *Handlers) indexURL(r *api.Request, prefix, key string) string {
+	index := h.BaseURL + prefix + r.Room() + "/" + hls.Index
+	if key == "" {
+		return r.Rebase(index)
+	}
+	return index + "?" + keyParam + "=" + key
 }
 
 // Collect is a metrics.Source.

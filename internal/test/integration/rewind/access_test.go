@@ -123,9 +123,9 @@ func (p *past) want(name string, n fixture.Node, c caller, sees string, isShared
 }
 
 // keysOf returns the keys in the URLs that a token gets, for live HLS and for the past.
-func (p *past) keysOf(token string) (live, stored string) {
+func (p *past) keysOf(token, query string) (live, stored string) {
 	p.T.Helper()
-	urls := fixture.Decode[map[string]any](p.T, p.Call("", http.MethodGet, "/v1/rooms/demo/hls", token, ""))
+	urls := fixture.Decode[map[string]any](p.T, p.Call("", http.MethodGet, "/v1/rooms/demo/hls"+query, token, ""))
 	_, live, _ = strings.Cut(fmt.Sprint(urls["url"]), "?key=")
 	_, stored, _ = strings.Cut(fmt.Sprint(urls["dvr_url"]), "?key=")
 	return live, stored
@@ -141,12 +141,13 @@ func TestDVRAccess(t *testing.T) {
 		mint := func(identity string, can ...auth.Grant) string {
 			return fixture.Mint(t, fixture.ClaimsWith(identity, "demo", can...))
 		}
-		liveKey, recorderKey := p.keysOf(p.recorder)
-		_, viewerKey := p.keysOf("watch-key-1")
+		liveKey, recorderKey := p.keysOf(p.recorder, "?record=true")
+		_, sharedKey := p.keysOf(p.recorder, "")
+		_, viewerKey := p.keysOf("watch-key-1", "?record=true")
 		// Each group sees the same.
 		groups := [][]caller{
 			{{}, {token: "record-key-1"}, {token: "other-room-key"}},
-			{{token: "watch-key-1"}, {token: p.Guest("guest")}, {key: viewerKey}, {key: liveKey}},
+			{{token: "watch-key-1"}, {token: p.Guest("guest")}, {key: viewerKey}, {key: liveKey}, {key: sharedKey}},
 			{{token: mint("chair", auth.Subscribe, auth.Moderate, auth.Admin)}},
 			{{token: p.recorder}, {key: recorderKey}},
 		}
@@ -174,6 +175,19 @@ func TestDVRAccess(t *testing.T) {
 		p.Node.Revoke(t, "all-admin-key", `{"identity":"producer"}`)
 		p.want("a revoked token", nodes[0], caller{token: p.recorder}, "", false)
 		p.want("a revoked key", nodes[0], caller{key: recorderKey}, "", false)
+	})
+}
+
+func TestDVRURLOfAPublicRoomHidesRehearsals(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		p := storePast(t, fixture.Start(t, fixture.WithDVR, fixture.WithKeys(t)))
+		for _, token := range []string{p.recorder, "watch-key-1"} {
+			_, key := p.keysOf(token, "")
+			p.want("by default", p.Node, caller{key: key}, "public", true)
+		}
+		_, key := p.keysOf(p.recorder, "?record=true")
+		p.want("on request", p.Node, caller{key: key}, "locked private public", true)
 	})
 }
 

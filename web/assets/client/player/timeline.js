@@ -108,12 +108,12 @@ export class Timeline extends EventTarget {
   }
 
   /**
-   * Returns the URL of a stored range, which has a key if the viewer needs one.
+   * Returns the URL of a stored range, which has a key for all that the viewer may see.
    * @param {'index.m3u8' | 'clip.mp4'} file @param {number} from @param {number} to @param {AbortSignal} signal
    * @throws {import('../problem.js').Problem}
    */
   async url(file, from, to, signal) {
-    const { dvr_url: index = '' } = await this.#get('hls', signal);
+    const { dvr_url: index = '' } = await this.#get('hls?record=true', signal);
     const url = new URL(`dvr/${this.#room}/${file}`, this.#base); // a page connects only to its own address
     url.search = new URL(index, url).search;
     url.searchParams.set('from', new Date(from).toISOString());
