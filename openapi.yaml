@@ -640,6 +640,7 @@ paths:
           description: The file, with its index first.
           headers:
             Sluice-Range: { schema: { type: string }, description: "The actual start and end, such as `2030-01-31T18:00:00.000Z/2030-01-31T18:01:00.000Z`." }
+            Sluice-Rest: { schema: { type: string }, description: "Only if the file stops early, as at a change of codec or tracks: `from` and `to` for the next file, in the same form. The file's name then ends in `-partial.mp4`." }
           content: { video/mp4: {} }
         "206": { description: The requested range., content: { video/mp4: {} } }
         "304": { description: The clip matches `If-None-Match`. }

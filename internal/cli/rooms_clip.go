@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -22,10 +21,10 @@ type clipCmd struct {
 	roomArg `embed:""`
 	From    string `required:"" placeholder:"TIME" env:"-" help:"Start of the clip: a time such as 2030-01-31T18:00:00Z, Unix seconds, or an age such as 5m. Without a zone, it is UTC. The clip begins at the keyframe before it."`
 	To      string `required:"" placeholder:"TIME" env:"-" help:"End of the clip, in the same forms, or now."`
-	Output  string `short:"o" placeholder:"FILE" env:"-" help:"File to create. It must not exist. By default, ROOM-TIME.mp4 with the time at which the clip begins."`
+	Output  string `short:"o" placeholder:"FILE" env:"-" help:"File to create. It must not exist. By default, ROOM-TIME.mp4 with the time at which the clip begins. After a change of codec or tracks, the clip continues in NAME-2.mp4, and so on."`
 }
 
-// savedClip is the output of `sluice rooms dvr clip --json`.
+// savedClip is the output of `sluice rooms dvr clip --json`, for each file.
 type savedClip struct {
 	File  string    `json:"file"`
 	From  time.Time `json:"from"`
@@ -33,42 +32,55 @@ type savedClip struct {
 	Bytes int64     `json:"bytes"`
 }
 
-func (c clipCmd) run(ctx context.Context, api *apiClient, stdout, stderr io.Writer) error {
+// run saves the range, in several files if its codec or its tracks change.
+func (c clipCmd) run(ctx context.Context, api *apiClient, stdout io.Writer) error {
 	if c.Output == "-" {
 		return &statusError{statusNotRun, errors.New("--output: want the name of a file, not stdout")}
 	}
+	var first string // the name of the first file
+	for part := 1; ; part++ {
+		clip, rest, err := c.download(ctx, api)
+		if err != nil && part > 1 {
+			return fmt.Errorf("the clip is incomplete: its part from %s was not saved: %w", c.From, err)
+		} else if err != nil {
+			return err
+		}
+		if err := clip.print(api, stdout); err != nil || rest == "" {
+			return err
+		}
+		from, to, _ := strings.Cut(rest, "/")
+		if from == c.From {
+			return fmt.Errorf("the clip is incomplete: the node cannot read its video from %s", from)
+		}
+		c.From = from
+		c.To = to
+		first = cmp.Or(first, clip.File)
+		extension := filepath.Ext(first)
+		c.Output = fmt.Sprintf("%s-%d%s", strings.TrimSuffix(first, extension), part+1, extension)
+	}
+}
+
+// download saves one file. rest is the range that remains, as in the header Sluice-Rest, or "".
+func (c clipCmd) download(ctx context.Context, api *apiClient) (clip savedClip, rest string, err error) {
 	query := url.Values{"from": {c.From}, "to": {c.To}}
 	body, header, err := api.download(ctx, "/dvr/"+url.PathEscape(c.Room)+"/clip.mp4?"+query.Encode())
 	if err != nil {
-		return err
+		return clip, "", err
 	}
 	defer func() { _ = body.Close() }() // read-only
-	clip, err := c.save(body, header.Get("Sluice-Range"))
+	clip, err = c.save(body, header.Get("Sluice-Range"))
 	if err != nil {
-		return &statusError{statusNotRun, err}
+		return clip, "", &statusError{statusNotRun, err}
 	}
-	c.warnOfGap(ctx, api, clip.To, stderr)
-	if api.JSON {
-		return json.NewEncoder(stdout).Encode(clip)
-	}
-	return api.printStatus(stdout, "%s: from %s to %s, %s, %d bytes", clip.File,
-		clip.From.UTC().Format(time.RFC3339Nano), clip.To.UTC().Format(time.RFC3339Nano), clip.To.Sub(clip.From).Round(time.Millisecond), clip.Bytes)
+	return clip, header.Get("Sluice-Rest"), nil
 }
 
-// warnOfGap says where the range continues if it has a span after the end of the clip.
-func (c clipCmd) warnOfGap(ctx context.Context, api *apiClient, end time.Time, stderr io.Writer) {
-	query := url.Values{"from": {end.Format(time.RFC3339Nano)}, "to": {c.To}}
-	text, err := api.call(ctx, http.MethodGet, c.path("dvr")+"?"+query.Encode(), nil)
-	var list struct{ Items []spanView }
-	if err != nil || json.Unmarshal(text, &list) != nil {
-		return // the clip reaches the end of the range, or the node cannot say; it is saved anyway
+func (s savedClip) print(api *apiClient, stdout io.Writer) error {
+	if api.JSON {
+		return json.NewEncoder(stdout).Encode(s)
 	}
-	for _, span := range list.Items {
-		if !span.From.Before(end) {
-			_, _ = fmt.Fprintf(stderr, "warning: the clip ends where the stream changes its format. For the rest, use --from %s\n", span.From.UTC().Format(time.RFC3339Nano)) // a lost warning must not fail the command
-			return
-		}
-	}
+	return api.printStatus(stdout, "%s: from %s to %s, %s, %d bytes", s.File,
+		s.From.UTC().Format(time.RFC3339Nano), s.To.UTC().Format(time.RFC3339Nano), s.To.Sub(s.From).Round(time.Millisecond), s.Bytes)
 }
 
 // save writes the body of a clip whose Sluice-Range is times.

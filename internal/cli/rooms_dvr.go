@@ -49,7 +49,7 @@ func (c *roomsCmd) runDVR(ctx context.Context, name string, stdout, stderr io.Wr
 		}
 		return c.changeOrphans(ctx, http.MethodDelete, c.DVR.EraseOrphans.path("dvr", "orphans"), "erased", stdout)
 	case "dvr clip":
-		return c.DVR.Clip.run(ctx, &c.apiClient, stdout, stderr)
+		return c.DVR.Clip.run(ctx, &c.apiClient, stdout)
 	default:
 		return listItems[spanView](ctx, c, c.DVR.List.path("dvr"), url.Values{}, c.DVR.List.pageFlags, stdout, stderr)
 	}

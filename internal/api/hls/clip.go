@@ -67,7 +67,7 @@ func (h *Past) clip(w http.ResponseWriter, r *api.Request) error {
 	}
 	defer httpx.AbortWrites(ctx, w)()
 	out = httpx.WhileAllowed(out, func() bool { return h.stillAllows(w, p, clip) })
-	if err := sendClip(&clipWriter{ResponseWriter: countingWriter{out, h.Live, r.Subnet()}, place: place}, p, clip); err != nil {
+	if err := sendClip(&clipWriter{ResponseWriter: countingWriter{out, h.Live, r.Subnet()}, place: place}, p, clip, span.To); err != nil {
 		w.Header().Del("Content-Disposition") // the problem is sent if nothing has been
 		w.Header().Del("ETag")
 		return unlessGone(r, err)
@@ -94,13 +94,17 @@ func (h *Past) stillAllows(w http.ResponseWriter, p pastRequest, clip *dvr.Clip)
 	return !isErased && current.sight.Covers(p.sight)
 }
 
-// sendClip sends a clip, or the requested bytes of one whose URL keeps its content.
-func sendClip(w *clipWriter, p pastRequest, clip *dvr.Clip) (err error) {
-	header, name := w.Header(), p.room.Name+"-"+clip.From.Format("20060102T150405Z")+".mp4"
+// sendClip sends a clip, or the requested bytes of one whose URL keeps its content. to is the requested end.
+func sendClip(w *clipWriter, p pastRequest, clip *dvr.Clip, to time.Time) (err error) {
+	header, name := w.Header(), p.room.Name+"-"+clip.From.Format("20060102T150405Z")
+	if !clip.Rest.IsZero() {
+		header.Set("Sluice-Rest", clip.Rest.Format(rangeLayout)+"/"+to.Format(rangeLayout))
+		name += "-partial" // a browser's user sees no header
+	}
 	header.Set("Content-Type", mediaType)
 	header.Set("Content-Length", strconv.FormatInt(clip.Size, 10))
 	header.Set("Accept-Ranges", "none")
-	header.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	header.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name + ".mp4"}))
 	header.Set("Sluice-Range", clip.From.Format(rangeLayout)+"/"+clip.To.Format(rangeLayout))
 	header.Set("Cache-Control", cachePrivatePast)
 	if p.isAnonymous() {

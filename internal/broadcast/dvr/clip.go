@@ -33,7 +33,7 @@ const (
 )
 
 // Clip returns the best video and the audio of a range that has both times. It begins at the keyframe
-// before From, leaves out the gaps between spans, and stops at a change of codec. Its reads use ctx.
+// before From, leaves out the gaps between spans, and stops at a change of codec: see Clip.Rest. Its reads use ctx.
 func (v View) Clip(ctx context.Context, r Range) (*Clip, error) {
 	clip, err := v.clip(ctx, r)
 	return clip, v.explainEmpty(ctx, r, err)
@@ -60,7 +60,7 @@ func (v View) clip(ctx context.Context, r Range) (*Clip, error) {
 		if i > 0 {
 			from = s.from
 		}
-		part, isWhole, err := v.clipOf(ctx, s, from, to, joiner.buffers)
+		part, err := v.clipOf(ctx, s, from, to, joiner.buffers)
 		if errors.Is(err, errEmpty) || errors.Is(err, errNoKeyframe) {
 			failure = err
 			continue
@@ -74,7 +74,11 @@ func (v View) clip(ctx context.Context, r Range) (*Clip, error) {
 				return nil, err
 			}
 		}
-		if !isAdded || !isWhole {
+		joiner.clip.Rest = part.Rest
+		if !isAdded {
+			joiner.clip.Rest = max(s.from, millisOf(joiner.clip.To)).time()
+		}
+		if !joiner.clip.Rest.IsZero() {
 			break
 		}
 	}
@@ -84,30 +88,34 @@ func (v View) clip(ctx context.Context, r Range) (*Clip, error) {
 	return joiner.finish()
 }
 
-// clipOf returns the clip of one span, without its Size. isWhole is false if it stops early.
-func (v View) clipOf(ctx context.Context, s span, from, to millis, buffers *clipBuffers) (clip *Clip, isWhole bool, err error) {
+// clipOf returns the clip of one span, without its Size.
+func (v View) clipOf(ctx context.Context, s span, from, to millis, buffers *clipBuffers) (clip *Clip, err error) {
 	v = v.of(s.source)
 	entries, isCut, err := v.entries(ctx, s, from, to)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	start := slices.IndexFunc(entries, func(e entry) bool { return e.end() > from })
 	if start < 0 {
-		return nil, false, errEmpty
+		return nil, errEmpty
 	}
 	b := newClipBuilder(entries[start:], from, to)
 	count := b.countFrames(entries)
 	if err := v.charge(v.service.fetcher.growClipBuffers(buffers, entries) + count*frameMemory); err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	b.movie.Samples = make([]frames.Sample, 0, count)
 	var x *index
 	var indexMemory, charged int
+	rest := to // where the frames begin that are left out
+	if isCut {
+		rest = entries[len(entries)-1].end()
+	}
 	for i, e := range entries {
 		if i == 0 || e.chunk != entries[i-1].chunk {
 			x, err = v.service.fetcher.indexWithTables(ctx, v.series, *e.chunk)
 			if err != nil {
-				return nil, false, err
+				return nil, err
 			}
 			indexMemory = int(x.size) + x.memory()
 			b.movie.Sources = append(b.movie.Sources, &chunkReader{ctx, v.service.fetcher, v.series, *e.chunk, x.mediaSize, buffers})
@@ -118,22 +126,25 @@ func (v View) clipOf(ctx context.Context, s span, from, to millis, buffers *clip
 		}
 		n := e.Number - e.chunk.first
 		if n < 0 || n >= len(x.pieces) || len(b.movie.Sources) > math.MaxUint16 || !b.add(entry{&x.pieces[n], e.chunk, x}) {
-			isCut = true
+			rest = e.Date
 			break
 		}
 		if held := indexMemory + b.formatMemory; held > charged {
 			if err := v.charge(held - charged); err != nil {
-				return nil, false, err
+				return nil, err
 			}
 			charged = held
 		}
 	}
 	clip, err = b.finish()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	clip.generation, clip.Grows = s.generation, s.open && to > max(v.now, s.to)
-	return clip, !isCut, nil
+	if rest < min(to, s.to) {
+		clip.Rest = rest.time()
+	}
+	return clip, nil
 }
 
 // AwaitPiece waits for the piece that contains a recent time, if the room is making it. Only a

@@ -17,6 +17,9 @@ type Clip struct {
 	From, To time.Time
 	Size     int64 // bytes
 	Grows    bool  // its last span is open, and its range ends in the future
+	// Rest is where the video of the range continues if one file cannot hold it, as after a change of
+	// codec. It is zero if the clip is whole.
+	Rest time.Time
 
 	movie      *frames.Movie
 	generation string // those of its spans, concatenated

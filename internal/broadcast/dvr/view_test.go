@@ -179,12 +179,12 @@ func TestClipStopsAtAnotherCodec(t *testing.T) {
 			feed(sink, small, start, 0, 2)
 			feed(sink, other, start, next, 4)
 			change := start.Add(2 * pieceLength)
-			if clip, file := n.clip(room, start, time.Now()); !clip.To.Equal(change) || strings.Contains(string(file), "vp09") {
-				t.Errorf("got a clip up to %v, want H264 up to %v", clip.To, change)
-			}
 			resumed := start.Add(time.Duration(next) * pieceLength)
-			if clip, file := n.clip(room, change, time.Now()); !clip.From.Equal(resumed) || strings.Contains(string(file), "avc1") {
-				t.Errorf("got a clip from %v, want VP9 from %v on", clip.From, resumed)
+			if clip, file := n.clip(room, start, time.Now()); !clip.To.Equal(change) || !clip.Rest.Equal(resumed) || strings.Contains(string(file), "vp09") {
+				t.Errorf("got a clip up to %v and the rest from %v, want H264 up to %v and the rest from %v", clip.To, clip.Rest, change, resumed)
+			}
+			if clip, file := n.clip(room, change, time.Now()); !clip.From.Equal(resumed) || !clip.Rest.IsZero() || strings.Contains(string(file), "avc1") {
+				t.Errorf("got a clip from %v with a rest from %v, want all VP9 from %v on", clip.From, clip.Rest, resumed)
 			}
 		})
 	}

@@ -150,8 +150,11 @@ export class ClipPanel {
     const response = await fetch(href, { method: 'HEAD', credentials: 'omit' });
     if (!response.ok) throw await problemOf(response);
     Object.assign(createElement('a'), { href, download: '' }).click();
-    const end = Date.parse(response.headers.get('Sluice-Range')?.split('/')[1] ?? '');
-    if (this.#spans.some((span) => span.from.getTime() >= end)) showNote(`The download ends at ${timeText(end)}, where the stream changes its format.`, true);
+    const rest = Date.parse(response.headers.get('Sluice-Rest')?.split('/')[0] ?? '');
+    if (!rest) return;
+    // Browsers ask before a page downloads several files.
+    this.#set({ from: rest, to });
+    showNote(`The download ends at ${timeText(rest)}, where the stream changes its format. Choose Download again for the rest.`, true);
   }
 }
 
