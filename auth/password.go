@@ -77,7 +77,7 @@ func HashPassword(ctx context.Context, password string) (string, error) {
 //
 // For an empty hash it returns false after the same amount of work, so that timing does
 // not reveal whether a password is set. It waits for a free slot until ctx is done. The
-// error is that of ctx, or reports an invalid hash.
+// error is that of ctx, or reports an invalid hash. No hash was computed then.
 func CheckPassword(ctx context.Context, hash, password string) (bool, error) {
 	h, possible := newPHC(), hash != "" && password != "" && len(password) <= MaxPassword
 	if hash != "" {
@@ -87,12 +87,12 @@ func CheckPassword(ctx context.Context, hash, password string) (bool, error) {
 		}
 	}
 	password = password[:min(len(password), MaxPassword)]
+	if err := takeHashSlot(ctx); err != nil {
+		return false, err
+	}
+	defer func() { <-hashSlots }()
 	for _, spelling := range slices.Compact([]string{norm.NFC.String(password), password, norm.NFD.String(password)}) {
-		digest, err := h.compute(ctx, spelling)
-		if err != nil {
-			return false, err
-		}
-		if subtle.ConstantTimeCompare(digest, h.digest) == 1 && possible {
+		if subtle.ConstantTimeCompare(h.derive(spelling), h.digest) == 1 && possible {
 			return true, nil
 		}
 	}
@@ -106,16 +106,29 @@ func newPHC() phc {
 
 // compute waits for a slot and returns the digest of password.
 func (h *phc) compute(ctx context.Context, password string) ([]byte, error) {
+	if err := takeHashSlot(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { <-hashSlots }()
+	return h.derive(password), nil
+}
+
+// takeHashSlot waits for one of hashSlots, in the order of arrival.
+func takeHashSlot(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("auth: hash a password: %w", err)
+		return fmt.Errorf("auth: hash a password: %w", err)
 	}
 	select {
 	case hashSlots <- struct{}{}:
-		defer func() { <-hashSlots }()
+		return nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("auth: hash a password: %w", ctx.Err())
+		return fmt.Errorf("auth: hash a password: %w", ctx.Err())
 	}
-	return argon2.IDKey([]byte(password), h.salt, h.passes, h.memory, h.threads, uint32(len(h.digest))), nil
+}
+
+// derive returns the digest of password. The caller holds a slot.
+func (h *phc) derive(password string) []byte {
+	return argon2.IDKey([]byte(password), h.salt, h.passes, h.memory, h.threads, uint32(len(h.digest)))
 }
 
 func (h *phc) String() string {

@@ -44,7 +44,7 @@ func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprout
 		err = r.unlessStale(s.runStages(out, r, route))
 	}
 	if out.status == 0 {
-		err = cmp.Or(inflight.Err(raw.Context()), err)
+		err = cmp.Or(inflight.Err(raw.Context()), httpx.TimeoutErr(raw.Context()), err)
 	}
 
 	var problemType string

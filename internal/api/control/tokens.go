@@ -154,6 +154,6 @@ func (h *Tokens) checkPassword(r *api.Request, hash, password string) (bool, err
 		return false, err
 	}
 	correct, err := auth.CheckPassword(r.Context(), hash, password)
-	finish(correct)
+	finish(correct || err != nil) // after an error, no hash was computed
 	return correct, err
 }

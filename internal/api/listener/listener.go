@@ -156,15 +156,16 @@ func (h *HTTP) Serve(wg *sync.WaitGroup, handlers Handlers) <-chan error {
 
 // newPublicServer returns a server whose timeouts end slow and endless requests.
 func (c *Config) newPublicServer(h http.Handler) *http.Server {
+	const writeTimeout = 15 * time.Second
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true) // for proxies
 	return &http.Server{
-		Handler:           h,
+		Handler:           httpx.RespondInTime(h, writeTimeout),
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       10 * time.Second,
-		WriteTimeout:      15 * time.Second,
+		WriteTimeout:      writeTimeout,
 		IdleTimeout:       c.idleTimeout(),
 		MaxHeaderBytes:    16 << 10,
 		Protocols:         protocols,

@@ -156,6 +156,7 @@ var types = []Type{
 	{"overloaded", http.StatusServiceUnavailable, "This node is overloaded.", "Retry after the time in Retry-After. The node's log and the metric sluice_admission_refused_total have the reason.", 10},
 	{"starting", http.StatusServiceUnavailable, "This node is starting.", "Retry after the time in Retry-After. A cluster node accepts sessions once it has caught up with the others.", 1},
 	{"stopping", http.StatusServiceUnavailable, "This node is stopping.", "Retry after the time in Retry-After.", 3},
+	{"timed-out", http.StatusServiceUnavailable, "The request waited too long.", "Retry after the time in Retry-After. A change may have been applied, so repeat it with the same Idempotency-Key.", 3},
 	{"node-unreachable", http.StatusServiceUnavailable, "The node that has this resource does not respond.", "Retry after the time in Retry-After. If that node has failed, other nodes take over its rooms within seconds.", 1},
 	{"too-many-hops", http.StatusLoopDetected, "The request was proxied between nodes too often.", "Retry; the room was moving. If the error persists, give the operator the request_id.", 0},
 	{"internal", http.StatusInternalServerError, "Internal server error.", "Retry. If the error persists, give the operator the request_id.", 0},

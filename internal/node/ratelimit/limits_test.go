@@ -96,8 +96,8 @@ func TestConcurrentPasswordAttempts(t *testing.T) {
 			if checked.Load() != want || checked.Load()+refused.Load() != 30 || peak.Load() > roomPasswordBurst {
 				t.Errorf("correct %t: %d checked, %d at once, %d refused; want %d checked, %d at once", correct, checked.Load(), peak.Load(), refused.Load(), want, roomPasswordBurst)
 			}
-			if len(p.running) != 0 {
-				t.Errorf("correct %t: %d attempts are still running", correct, len(p.running))
+			if len(p.queues) != 0 {
+				t.Errorf("correct %t: %d attempts are still running", correct, len(p.queues))
 			}
 		})
 	}
