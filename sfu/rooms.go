@@ -22,6 +22,7 @@ var (
 	ErrRoomNotFound    = errors.New("sfu: no such room")
 	ErrRoomExists      = errors.New("sfu: the room already exists")
 	ErrTooMany         = errors.New("sfu: the room is full")
+	ErrTooManyRooms    = errors.New("sfu: too many rooms")
 	ErrName            = errors.New("sfu: invalid name")
 	ErrClosed          = errors.New("sfu: closed")
 )
@@ -119,7 +120,7 @@ type Settings struct {
 }
 
 // Create creates a room that exists until Delete. It returns ErrRoomExists, ErrName,
-// ErrTooMany or ErrClosed on failure.
+// ErrTooManyRooms or ErrClosed on failure.
 func (rs *Rooms) Create(name string, s Settings) (RoomInfo, error) {
 	if !validName(name) {
 		return RoomInfo{}, ErrName
@@ -259,7 +260,7 @@ func (rs *Rooms) createLocked(name string) (*room, error) {
 	case rs.rooms[name] != nil:
 		return nil, ErrRoomExists
 	case rs.cfg.MaxRooms > 0 && len(rs.rooms) >= rs.cfg.MaxRooms:
-		return nil, ErrTooMany
+		return nil, ErrTooManyRooms
 	}
 	r := newRoom(rs, name)
 	rs.addLocked(r)

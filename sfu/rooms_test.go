@@ -39,9 +39,9 @@ func TestCreateUpdateDelete(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = rs.Create("three", Settings{})
-	wantErr(t, "room above the limit", err, ErrTooMany)
+	wantErr(t, "room above the limit", err, ErrTooManyRooms)
 	_, err = rs.Publish("three", "", ClaimConfig{})
-	wantErr(t, "implicit room above the limit", err, ErrTooMany)
+	wantErr(t, "implicit room above the limit", err, ErrTooManyRooms)
 	if info, err = rs.Update("one", Settings{Replace: true}); err != nil || info.Settings != (Settings{Replace: true}) {
 		t.Errorf("update: got %+v, %v", info, err)
 	}

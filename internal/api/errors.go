@@ -68,6 +68,7 @@ var sentinels = []struct {
 	{sfu.ErrRoomNotFound, "room-not-found"},
 	{sfu.ErrRoomExists, "room-exists"},
 	{sfu.ErrTooMany, "room-full"},
+	{sfu.ErrTooManyRooms, "room-limit"},
 	{sfu.ErrName, "not-found"},
 	{cluster.ErrExists, "room-exists"},
 	{cluster.ErrNotFound, "room-not-found"},

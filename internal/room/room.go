@@ -125,7 +125,7 @@ func (s *Service) Create(ctx context.Context, by Creator, request cluster.Reques
 		creating := s.creating.Add(1)
 		defer s.creating.Add(-1)
 		if s.maxRooms > 0 && s.sfu.Len()+int(creating) > s.maxRooms {
-			return r, false, sfu.ErrTooMany
+			return r, false, sfu.ErrTooManyRooms
 		}
 		if err := s.rate.Take(by.Subnet, by.Identity); err != nil {
 			return r, false, err

@@ -71,6 +71,7 @@ var types = []Type{
 	{"too-many-messages", http.StatusTooManyRequests, "Too many messages were sent.", "The limit is 20 a second, with bursts of 60.", 2},
 	{"too-many-tests", http.StatusTooManyRequests, "Webhooks are being tested too often.", "Retry after the time in Retry-After.", 2},
 	{"waiting-room-full", http.StatusTooManyRequests, "Too many people are waiting.", "Retry after the time in Retry-After. The limits are 200 people per room and 50 per address.", 10},
+	{"room-limit", http.StatusServiceUnavailable, "The node has its maximum number of rooms.", "Retry later, delete unused rooms, or ask the operator to raise --max-rooms.", 10},
 	{"room-full", http.StatusServiceUnavailable, "The room is full.", "Retry later, or ask the room's administrator to raise max_publications or max_viewers.", 10},
 
 	// Offers and sessions. Packages session, sse and whep have constants for these names.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pion/webrtc/v4"
+
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -169,6 +171,12 @@ func TestRoomLimit(t *testing.T) {
 	resp := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"b"}`)
 	if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") == "" {
 		t.Errorf("got %d, Retry-After %q, want 503 with one", resp.StatusCode, resp.Header.Get("Retry-After"))
+	}
+	offer := n.Do(t, "POST", "/whip/b", []string{"Content-Type", "application/sdp"}, fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+	for _, body := range []string{resp.Body, offer.Body} {
+		if !strings.Contains(body, "--max-rooms") || strings.Contains(body, "max_viewers") {
+			t.Errorf("got %s, want --max-rooms as the only remedy", body)
+		}
 	}
 }
 
