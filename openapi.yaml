@@ -1710,6 +1710,9 @@ paths:
         longer available, or the client reads too slowly, a new `snapshot` replaces them and reports their number. A line with
         only a colon is a keepalive. `room.ended` is the last event; do not reconnect after it.
 
+        **The audience.** A client without `publish`, `moderate` or `admin` receives no other viewer's sessions, and only the participants
+        who can publish or moderate. Its `seq` skips the events about the others, and `unlisted` is their number.
+
         **WebSocket.** An upgrade request receives the same events, one per text message. To resume, set `last_event_id` to the
         snapshot's `life`, a hyphen and the last `seq`. The client may send `{"type":"message","ref":...}` with the fields of a
         message, and receives `{"type":"ack","ref","id","seq"}` or `{"type":"error","ref","problem":{...}}`. The reply to
@@ -1784,7 +1787,7 @@ paths:
     get:
       tags: [rooms]
       summary: List participants
-      description: Requires the same grants as the room's events. Lists the clients whose event stream has a `participant_key`.
+      description: Requires the same grants as the room's events. Lists the clients whose event stream has a `participant_key`. Without `publish`, `moderate` or `admin`, it has only the caller and those who can publish or moderate.
       parameters: *page
       responses: &participantsResponses
         "200":
@@ -3749,7 +3752,7 @@ components:
         type:
           type: string
           description: Types may be added; ignore unknown ones.
-          enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, audience.changed, quality.changed, health.changed, direct.changed, mode.changed, path.changed, room.changed, source.changed, destination.changed, dvr.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, recording.available, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
+          enum: [session.joined, session.left, participant.joined, participant.changed, participant.left, participant.self, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, speakers.changed, audience.changed, unlisted.changed, quality.changed, health.changed, direct.changed, mode.changed, path.changed, room.changed, source.changed, destination.changed, dvr.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, recording.composing, recording.composed, recording.compose_failed, recording.available, room.ended, message, snapshot, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
           x-events:
             session.joined: { when: "a publisher or viewer gets its 201", data: "`session`, `role`, `publication`, `identity`, `name`, and `claimed` if the identity is unverified" }
             session.left: { when: "the session ended", data: "as `session.joined`, and `cause`" }
@@ -3764,6 +3767,7 @@ components:
             layer.changed: { when: "a viewer switched to another layer or to audio only", data: "`session`, `publication`, `rid`, `before` (initially null) and `after` (`rid`, `paused`, `spatial_layers`, `temporal_layers`), `cause`, `estimate`" }
             speakers.changed: { when: "the active speakers changed; transient, and repeated to each new stream", data: "`publications`, `unmeasured`" }
             audience.changed: { when: "the audience changed; transient, at most every 2 s, once it has been above 0", data: "`audience`, which snapshots then have too" }
+            unlisted.changed: { when: "the number of people hidden from a client that can neither publish nor moderate changed; only to such clients, transient, at most once a second", data: "`unlisted`, which their snapshots have too" }
             quality.changed: { when: "a session developed a problem or recovered", data: "`session`, `role`, `state`, `cause` or null; the last two also as `before` and `after`" }
             health.changed: { when: "a problem with the room's stream began or ended", data: "`verdict`, `before`, `evidence`; with a problem `remedy`, and `cause` and `session` or `node`" }
             direct.changed: { when: "the mode or peers of a peer-to-peer call changed; transient, and repeated to each new stream", data: "`mode`, `reason`, `limit`, `peers`, `standby`, `report_interval_ms`" }

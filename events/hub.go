@@ -272,7 +272,7 @@ func (h *Hub) Stats() Stats {
 	}
 }
 
-// Run removes idle and ended logs until ctx is done.
+// Run removes idle and ended logs, and sends UnlistedChanged, until ctx is done.
 func (h *Hub) Run(ctx context.Context) {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
@@ -297,6 +297,7 @@ func (h *Hub) sweep(now time.Time) {
 	for _, l := range h.all() {
 		l.mu.Lock()
 		l.removeDisconnected(now)
+		l.announceCount()
 		expired := l.endReason && !now.Before(l.endBy)
 		idle := l.idle() && now.Sub(l.active) >= h.cfg.Linger
 		charged := l.charge != nil || l.origin != ""

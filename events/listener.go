@@ -25,6 +25,10 @@ type Listener struct {
 	moderator   bool
 	mail        chan struct{} // signals a change of the fields below; nil if it receives no notices
 
+	viewer   *Viewer // nil if nothing is hidden from it
+	unlisted int     // the number of hidden people that it was last sent; -1 before the first
+	counted  uint64  // the log's countVersion then
+
 	// The log's mutex guards these fields.
 	welcome *frame // precedes all other events
 	inbox   *inbox
@@ -33,10 +37,11 @@ type Listener struct {
 
 // ListenOptions selects what a listener receives.
 type ListenOptions struct {
-	LastID    string // see Hub.Listen
-	Transient bool   // it receives notices; implied by Join
-	Moderator bool   // it receives the notices for moderators
-	Join      *Join  // it belongs to a participant
+	LastID    string  // see Hub.Listen
+	Transient bool    // it receives notices; implied by Join
+	Moderator bool    // it receives the notices for moderators
+	Join      *Join   // it belongs to a participant
+	Viewer    *Viewer // the audience is hidden from it, so that its sequence numbers have gaps
 
 	// Holder is set by the node. Its type is internal, so other programs leave it zero.
 	Holder fairshare.Holder
@@ -55,6 +60,7 @@ type Batch struct {
 	More <-chan struct{}
 
 	dismissed bool // the participant has left, or has opened another stream
+	advanced  bool // the listener has passed logged events, which may all be hidden from it
 }
 
 // Limits of the logged events in a Batch, which a client that does not read keeps in memory. A
@@ -95,7 +101,7 @@ func (h *Hub) ListenWith(room string, o ListenOptions) (*Listener, error) {
 		return nil, ErrClosed
 	}
 	seq, ok := l.parseLastID(o.LastID)
-	listener := &Listener{log: l, needsSnapshot: !ok, seq: seq, moderator: o.Moderator, holder: o.Holder}
+	listener := &Listener{log: l, needsSnapshot: !ok, seq: seq, moderator: o.Moderator, holder: o.Holder, viewer: o.Viewer, unlisted: -1}
 	if o.Join != nil {
 		if err := l.join(listener, *o.Join, created); err != nil {
 			h.wg.Done()
@@ -218,13 +224,15 @@ func (l *Listener) takeSnapshot() (Batch, error) {
 	if !l.needsSnapshot {
 		missed = seq - l.seq
 	}
-	if f := log.snapshot; f != nil && missed == 0 && log.isRecent(f) {
+	isShared := missed == 0 && l.viewer == nil
+	if f := log.snapshot; f != nil && isShared && log.isRecent(f) {
 		defer log.mu.Unlock()
 		log.hub.snapshots.Add(1)
 		return l.advance([]*frame{f}), nil
 	}
 	// Encoding a large state is slow, so do it without the lock.
-	state, fields, version := log.state.state(), log.snapshotFields(), log.keptVersion
+	state, fields := l.visibleState()
+	version := log.keptVersion
 	log.mu.Unlock()
 	f, err := newSnapshot(log, seq, state, fields, missed)
 	if err != nil {
@@ -234,7 +242,7 @@ func (l *Listener) takeSnapshot() (Batch, error) {
 	log.hub.missed.Add(missed)
 	log.mu.Lock()
 	defer log.mu.Unlock()
-	if missed == 0 && version == log.keptVersion && (log.snapshot == nil || log.snapshot.seq < seq) {
+	if isShared && version == log.keptVersion && (log.snapshot == nil || log.snapshot.seq < seq) {
 		log.snapshot = f
 		log.updateAccount()
 	}
@@ -250,7 +258,8 @@ func (l *Listener) advance(frames []*frame) Batch {
 	if n := len(frames); n > 0 {
 		l.seq, l.needsSnapshot = frames[n-1].seq, false
 	}
-	b := Batch{frames: l.inbox.merge(frames, l.seq)}
+	b := Batch{advanced: len(frames) > 0}
+	b.frames = l.appendCount(l.inbox.merge(l.visible(frames), l.seq))
 	if l.welcome != nil {
 		b.frames, l.welcome = slices.Insert(b.frames, 0, l.welcome), nil
 	}

@@ -49,6 +49,8 @@ type roomLog struct {
 	kept        map[string]kept        // by Notice.Field
 	keptVersion uint64                 // counts the changes of kept
 	observed    bool                   // unlock must call the hub's observers
+
+	countVersion uint64 // see announceCount; never 0
 }
 
 func newRoomLog(h *Hub, room string) *roomLog {
@@ -56,7 +58,7 @@ func newRoomLog(h *Hub, room string) *roomLog {
 		hub: h, room: room, life: strings.ToLower(rand.Text()[:8]), active: time.Now(),
 		ring:    ring{maxEvents: h.cfg.MaxEvents, maxBytes: h.cfg.MaxBytes},
 		members: map[string]*member{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
-		writer: fairshare.Holder{Credential: unknownWriter}, writes: map[any]*pendingWrite{},
+		writer: fairshare.Holder{Credential: unknownWriter}, writes: map[any]*pendingWrite{}, countVersion: 1,
 	}
 }
 
@@ -117,7 +119,7 @@ func (l *roomLog) record(t Type, data any, text json.RawMessage, history int) (E
 		return Event{}, nil
 	}
 	e := Event{Seq: l.seq + 1, Time: Time(time.Now()), Room: l.room, Type: t, Data: text}
-	f, err := newFrame(l.life, e)
+	f, err := l.logFrame(e, data)
 	if err != nil {
 		return Event{}, err
 	}
@@ -183,6 +185,8 @@ type frame struct {
 	text []byte // in the format of server-sent events
 	from int    // offset of the JSON in text, which ends with two newlines
 	kind Type
+
+	subject *subject // nil unless it is hidden from viewers
 }
 
 // newFrame encodes an event. Compact JSON contains no newlines, so it fits on one data
@@ -198,7 +202,17 @@ func newFrame(life string, e Event) (*frame, error) {
 	from := b.Len()
 	b.Write(text)
 	b.WriteString("\n\n")
-	return &frame{e.Seq, b.Bytes(), from, e.Type}, nil
+	return &frame{seq: e.Seq, text: b.Bytes(), from: from, kind: e.Type}, nil
+}
+
+// logFrame encodes an event for the ring. The state does not have the event yet.
+func (l *roomLog) logFrame(e Event, data any) (*frame, error) {
+	f, err := newFrame(l.life, e)
+	if err != nil {
+		return nil, err
+	}
+	f.subject, err = l.subjectOf(e, data)
+	return f, err
 }
 
 // json returns the event's JSON without the SSE framing.

@@ -97,11 +97,17 @@ func (h *Hub) MoveIn(m Moved) error {
 	l := newRoomLog(h, m.Room)
 	l.life, l.seq = m.Life, m.Seq
 	for _, e := range m.Events {
-		f, err := newFrame(m.Life, e)
+		// Replaying the events tells whom each is about. Only a known type can be about the audience.
+		data, _ := Decode(e.Type, e.Data)
+		f, err := l.logFrame(e, data)
 		if err != nil {
 			return err
 		}
 		l.ring.put(f)
+		switch data.(type) {
+		case Session, Participant:
+			l.state.apply(e, data, 0, 0)
+		}
 	}
 	l.state.restore(m.State)
 	if err := l.restoreMembers(m.Members); err != nil {
@@ -218,12 +224,15 @@ func decode[T any](text json.RawMessage) (T, error) {
 // restore rebuilds the state from a State. The positions need only keep their order and
 // precede those of future events.
 func (r *roomState) restore(s State) {
+	*r = roomState{}
 	r.sessions = make(map[string]ordered[Session], len(s.Sessions))
 	for i, session := range s.Sessions {
+		r.audience.addSession(session, 1)
 		r.sessions[session.Session] = ordered[Session]{uint64(i), session}
 	}
 	r.participants = make(map[string]ordered[Participant], len(s.Participants))
 	for i, p := range s.Participants {
+		r.audience.addParticipant(p, 1)
 		r.participants[p.Participant] = ordered[Participant]{uint64(i), p}
 	}
 	r.publications = make(map[string]ordered[Publication], len(s.Publications))

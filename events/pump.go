@@ -96,6 +96,8 @@ func (p *pump) follow() endReason {
 			if !p.write(batch.frames) {
 				return endLost
 			}
+		}
+		if len(batch.frames) > 0 || batch.advanced {
 			nextWrite = time.Now().Add(minWriteInterval)
 			if batch.More == nil {
 				nextWrite = time.Now().Add(backlogInterval)

@@ -37,6 +37,7 @@ type roomState struct {
 	participants map[string]ordered[Participant] // by id
 	publications map[string]ordered[Publication] // by name
 	recordings   map[string]ordered[Recording]   // running recordings, by id
+	audience     audience
 	program      *string
 	settings     Settings
 	messages     []Event
@@ -84,6 +85,9 @@ func (r *roomState) apply(e Event, data any, history, maxBytes int) {
 	}
 	switch d := data.(type) {
 	case Session:
+		if old, in := r.sessions[d.Session]; in {
+			r.audience.addSession(old.value, -1)
+		}
 		if e.Type == SessionLeft {
 			delete(r.sessions, d.Session)
 			return
@@ -92,6 +96,7 @@ func (r *roomState) apply(e Event, data any, history, maxBytes int) {
 			r.sessions = make(map[string]ordered[Session])
 		}
 		r.sessions[d.Session] = ordered[Session]{e.Seq, d}
+		r.audience.addSession(d, 1)
 	case Participant:
 		r.applyParticipant(e, d)
 	case Publication:
@@ -115,17 +120,20 @@ func (r *roomState) apply(e Event, data any, history, maxBytes int) {
 }
 
 func (r *roomState) applyParticipant(e Event, d Participant) {
-	switch e.Type {
-	case ParticipantLeft:
-		delete(r.participants, d.Participant)
-	case ParticipantChanged:
-		r.participants[d.Participant] = ordered[Participant]{r.participants[d.Participant].seq, d}
-	default:
-		if r.participants == nil {
-			r.participants = make(map[string]ordered[Participant])
-		}
-		r.participants[d.Participant] = ordered[Participant]{e.Seq, d}
+	position := e.Seq
+	if old, in := r.participants[d.Participant]; in {
+		position = old.seq
+		r.audience.addParticipant(old.value, -1)
 	}
+	if e.Type == ParticipantLeft {
+		delete(r.participants, d.Participant)
+		return
+	}
+	if r.participants == nil {
+		r.participants = make(map[string]ordered[Participant])
+	}
+	r.participants[d.Participant] = ordered[Participant]{position, d}
+	r.audience.addParticipant(d, 1)
 }
 
 func (r *roomState) applyPublication(e Event, d Publication) {

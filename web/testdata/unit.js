@@ -327,6 +327,9 @@ function roster(m) {
   const start = applyEvents(m, [snapshot]);
   equal('a snapshot sets the room', [start.known, start.locked, start.publications.length, start.messages.length], [true, true, 1, 1]);
   equal('unknown before a snapshot', m.emptyRoom().known, false);
+  const hidden = applyEvents(m, [wireEvent('snapshot', { unlisted: 2, messages: [wireEvent('message', { id: 'm', kind: 'chat', identity: 'cat', text: 'hi' })] })]);
+  equal('the hidden audience is counted', [start.unlisted, hidden.unlisted, applyEvents(m, [wireEvent('unlisted.changed', { unlisted: 5 })], hidden).unlisted], [0, 2, 5]);
+  equal('a hidden proved author marks guests', m.marksGuests(hidden), true);
   equal('self-reported state', m.people(start).map((p) => [p.name, p.microphone, p.videoOn]), [['Ann', false, true]]);
 
   const more = applyEvents(m, [

@@ -357,6 +357,8 @@ export interface ChatMessage {
 export interface RoomInfo {
   readonly locked: boolean;
   readonly waitingRoom: boolean;
+  /** The number of people who are not in participants. The audience is hidden from a user who can neither publish nor moderate. */
+  readonly unlisted: number;
   /** Whether the room requires a key. */
   readonly e2ee: boolean;
   /** The IDs of the recordings in progress. */

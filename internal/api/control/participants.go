@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
@@ -103,6 +104,9 @@ func (h *Events) freePlace(room string, newcomer fairshare.Holder) bool {
 
 func (h *Events) listParticipants(w http.ResponseWriter, r *api.Request) error {
 	list := h.Hub.Participants(r.Room())
+	if viewer := viewerOf(r); viewer != nil {
+		list = slices.DeleteFunc(list, func(p events.Participant) bool { return !viewer.Sees(p) })
+	}
 	return httpx.WritePage(w, r.Request, list, func(p events.Participant) string { return p.Participant })
 }
 

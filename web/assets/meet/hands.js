@@ -1,6 +1,7 @@
 /**
  * Raised hands. A hand is the number `hand` in a participant's attributes, which is larger than
- * those of the hands that were up already. The order therefore does not depend on clocks.
+ * those of the hands that were up already. A user who cannot see the hands of the audience takes
+ * the gateway's time, so the order does not depend on the clocks of devices.
  * @module
  */
 import { drawButton } from './sender.js';
@@ -21,6 +22,10 @@ export function offerHand(meeting) {
   let before = null;
   let raised = false;
   let lowering = false; // the user has asked for it
+  let clockOffsetMs = 0; // of the gateway
+  meeting.onCall('event', ({ detail: { type, time } }) => {
+    if (type === 'snapshot' && time) clockOffsetMs = Date.parse(time) - Date.now();
+  });
   meeting.on('start', () => {
     before = null;
     raised = false;
@@ -30,7 +35,9 @@ export function offerHand(meeting) {
     const { call } = meeting;
     if (!call) return;
     lowering = raised;
-    call.setAttributes({ hand: raised ? null : Math.min(Math.max(0, ...call.participants.map(rankOf)) + 1, Number.MAX_SAFE_INTEGER) });
+    const seesAll = call.grants.includes('publish') || call.grants.includes('moderate');
+    const highest = Math.max(seesAll ? 0 : Date.now() + clockOffsetMs, ...call.participants.map(rankOf));
+    call.setAttributes({ hand: raised ? null : Math.min(highest + 1, Number.MAX_SAFE_INTEGER) });
   });
   meeting.on('draw', (call) => {
     const [own] = call.participants;

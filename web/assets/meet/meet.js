@@ -144,8 +144,8 @@ function draw(call) {
     if (video.srcObject !== source) video.srcObject = source;
   }
   tiles.draw(views);
-  if (panel.open === 'people') peopleList.draw(call.participants, peopleOf(call, me, views));
-  const count = call.participants.length;
+  if (panel.open === 'people') peopleList.draw(call.participants, peopleOf(call, me, views), call.info.unlisted);
+  const count = call.participants.length + call.info.unlisted;
   panel.people(count);
   show($('alone'), meeting.known && count === 1);
   setTitle(`(${count}) ${meeting.title}`);

@@ -12,7 +12,7 @@ import { KeyedList, confirmDialog, onClick } from '../shared/widgets.js';
 /**
  * @typedef {import('../../types/sluice.js').Participant} Person
  * @typedef {{key: string, name: string, own: boolean, views: import('./tiles/tiles.js').View[], note: string}} Entry
- * @typedef {Entry & {person?: Person, hand: number}} Row hand is the place in the queue, or 0
+ * @typedef {Entry & {person?: Person, hand: number, unlisted: number}} Row hand is the place among the listed hands, or 0
  */
 
 /** @param {Person} [person] */
@@ -43,11 +43,13 @@ export class PeopleList {
     this.#host = host;
   }
 
-  /** @param {readonly Person[]} everyone @param {Entry[]} entries */
-  draw(everyone, entries) {
+  /** @param {readonly Person[]} everyone @param {Entry[]} entries @param {number} unlisted how many others are hidden from the user */
+  draw(everyone, entries, unlisted) {
+    show($('unlisted'), unlisted > 0);
+    setText($('unlisted'), `${unlisted.toLocaleString()} more ${unlisted === 1 ? 'person is' : 'people are'} watching.`);
     const byKey = new Map(everyone.map((person) => [person.id, person]));
     const hands = new Map(raisedHands(everyone).map(({ id }, i) => [id, i + 1]));
-    const rows = entries.map((entry) => ({ ...entry, person: byKey.get(entry.key), hand: hands.get(entry.key) ?? 0 }));
+    const rows = entries.map((entry) => ({ ...entry, person: byKey.get(entry.key), hand: hands.get(entry.key) ?? 0, unlisted }));
     const focused = $('people').contains(document.activeElement) ? /** @type {HTMLElement} */ (document.activeElement) : null;
     this.#list.update(rows.sort((a, b) => (a.hand || hands.size + 1) - (b.hand || hands.size + 1)), ({ key }) => key);
     // A button loses the focus when its row moves or goes, or when it is hidden.
@@ -75,11 +77,11 @@ export class PeopleList {
   }
 
   /** @param {HTMLElement} item @param {Row} row */
-  #drawRow(item, { name, own, views, note, person, hand }) {
+  #drawRow(item, { name, own, views, note, person, hand, unlisted }) {
     const camera = views.find((view) => view.kind === 'camera');
     const sends = camera !== undefined && (own || Boolean(person?.camera));
     const details = [
-      hand && `hand raised (${hand})`,
+      hand && (unlisted > 0 ? 'hand raised' : `hand raised (${hand})`),
       !sends && 'sends nothing',
       sends && !camera.microphone && 'microphone off',
       sends && !camera.videoOn && 'camera off',

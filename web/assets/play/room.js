@@ -12,8 +12,8 @@ import { emptyRoom, reduce } from '../client/room/roster.js';
 import { fetchWithToken } from '../client/token.js';
 
 const TIMEOUT_MS = 8000;
-// Each reader of the events gets one for every viewer that joins or leaves, and streams are limited per address and per
-// room. With more viewers than this, a page reads them only once its user has opened the chat.
+// Event streams are limited per address and per room. With more viewers than this, a page reads the events only once
+// its user has opened the chat.
 const SMALL_AUDIENCE = 50;
 
 /** PlayerRoom finds out what the viewer's token allows in the room, and follows the room's events if it may. */

@@ -93,9 +93,9 @@ export class Room extends EventTarget {
   get direct() { return this.#direct?.summary ?? null; }
 
   get info() {
-    const { locked, waitingRoom, recordings } = this.#call?.room ?? emptyRoom();
+    const { locked, waitingRoom, unlisted, recordings } = this.#call?.room ?? emptyRoom();
     const sharedRecordings = recordings.filter(({ share }) => share).map(({ recording }) => recording);
-    return { locked, waitingRoom, e2ee: this.#membership.e2ee, recordings: recordings.map(({ recording }) => recording), sharedRecordings };
+    return { locked, waitingRoom, unlisted, e2ee: this.#membership.e2ee, recordings: recordings.map(({ recording }) => recording), sharedRecordings };
   }
 
   #current() {

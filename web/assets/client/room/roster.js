@@ -43,7 +43,7 @@ export const STATE_KIND = 'meet.state';
  * @property {string} time
  * @property {{id: string, kind: string, identity?: string, claimed?: boolean, name?: string, from?: string, to?: string, text?: string, body?: Record<string, unknown> | null}} data
  *
- * @typedef {Partial<Pick<Room, 'locked' | 'program' | 'recordings' | 'sessions' | 'participants' | 'publications' | 'speakers' | 'messages'>> & {waiting_room?: boolean}} Snapshot
+ * @typedef {Partial<Pick<Room, 'locked' | 'program' | 'recordings' | 'sessions' | 'participants' | 'publications' | 'speakers' | 'messages' | 'unlisted'>> & {waiting_room?: boolean}} Snapshot
  *
  * @typedef {Message
  *   | {type: 'snapshot', data: Snapshot}
@@ -53,6 +53,7 @@ export const STATE_KIND = 'meet.state';
  *   | {type: `publication.${'started' | 'muted' | 'stopped'}`, data: Publication}
  *   | {type: 'quality.changed', data: {session: string, state: string, cause?: string | null}}
  *   | {type: 'speakers.changed', data: {publications: string[]}}
+ *   | {type: 'unlisted.changed', data: {unlisted: number}}
  *   | {type: 'program.changed', data: {publication: string | null}}
  *   | {type: 'room.changed' | 'room.ended', data: {locked?: boolean, waiting_room?: boolean}}
  *   | {type: `recording.${'started' | 'stopped' | 'ready' | 'failed' | 'composed'}`, data: {recording: string}}} RoomEvent
@@ -66,6 +67,7 @@ export const STATE_KIND = 'meet.state';
  * @property {{recording: string, share?: boolean}[]} recordings in progress
  * @property {RoomSession[]} sessions in joining order
  * @property {Participant[]} participants in joining order
+ * @property {number} unlisted the people who are hidden from a user who can neither publish nor moderate
  * @property {Publication[]} publications in starting order
  * @property {string[]} speakers the publications in which someone speaks, loudest first
  * @property {Message[]} messages oldest first
@@ -75,7 +77,7 @@ export const STATE_KIND = 'meet.state';
 
 /** @returns {Room} */
 export function emptyRoom() {
-  return { known: false, ended: false, locked: false, waitingRoom: false, program: '', recordings: [], sessions: [], participants: [], publications: [], speakers: [], messages: [], quality: {}, states: {} };
+  return { known: false, ended: false, locked: false, waitingRoom: false, program: '', recordings: [], sessions: [], participants: [], unlisted: 0, publications: [], speakers: [], messages: [], quality: {}, states: {} };
 }
 
 /** @template T @param {T[]} list @param {keyof T} key @param {T} item @returns {T[]} the list with the item replaced or appended */
@@ -132,6 +134,7 @@ export function reduce(room, event) {
         recordings: asArray(data.recordings),
         sessions: asArray(data.sessions),
         participants: asArray(data.participants),
+        unlisted: data.unlisted ?? 0,
         publications: asArray(data.publications).map(publicationOf),
         speakers: asArray(data.speakers),
         messages: asArray(data.messages).filter(isChat).slice(-MAX_MESSAGES),
@@ -149,6 +152,8 @@ export function reduce(room, event) {
       return { ...room, participants: upsert(room.participants, 'participant', data) };
     case 'participant.left':
       return { ...room, participants: without(room.participants, 'participant', data.participant) };
+    case 'unlisted.changed':
+      return { ...room, unlisted: data.unlisted };
     case 'publication.started':
       return { ...room, publications: upsert(room.publications, 'publication', publicationOf(data)) };
     case 'publication.muted': {
@@ -176,7 +181,7 @@ export function reduce(room, event) {
       if (isChat(event)) return { ...room, messages: [...room.messages, event].slice(-MAX_MESSAGES) };
       return { ...room, states: withState(room.states, event) };
     case 'room.ended':
-      return { ...room, ended: true, program: '', recordings: [], sessions: [], participants: [], publications: [] };
+      return { ...room, ended: true, program: '', recordings: [], sessions: [], participants: [], unlisted: 0, publications: [] };
     default:
       return room;
   }
@@ -226,10 +231,11 @@ const identitiesOf = cached((room) => {
 
 /**
  * Reports whether to mark guests. That needs a proved participant, because without authentication every identity is
- * claimed.
+ * claimed. An unlisted one is known only by its messages.
  * @param {Room} room
  */
-export const marksGuests = (room) => identitiesOf(room).proved.size > 0;
+export const marksGuests = (room) => identitiesOf(room).proved.size > 0
+  || (room.unlisted > 0 && room.messages.some(({ data }) => Boolean(data.identity) && !data.claimed));
 
 /**
  * Returns a person's key, which distinguishes a guest from a proved participant with the same identity.
