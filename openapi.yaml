@@ -10,7 +10,8 @@ info:
     refused with 404. One trailing slash in a path is ignored, but gets 400 on a route that deletes or ends something.
 
     A node without authentication ignores every `Authorization` header. Its routes that would require `admin`, `moderate` or
-    `record` return 403 `origin-refused` to pages of other sites, unless it runs with `--open` (docs/access.md). A 403 `insufficient-scope` names the missing
+    `record` return 403 `origin-refused` to pages of other sites. Unless it runs with `--open`, every route returns 403 `proxy-refused` to a
+    proxy's clients on other machines (docs/access.md). A 403 `insufficient-scope` names the missing
     grant.
 
     JSON bodies may be UTF-8, UTF-16 or UTF-32, with or without a byte order mark. Invalid characters and unpaired surrogates

@@ -52,7 +52,7 @@ type Config struct {
 	AuthWebhookCalls      bool   `name:"auth-webhook-calls" group:"Authentication" default:"false" help:"Also ask --auth-webhook whom an identity may call, and whose presence it may see (docs/meetings.md#ringing)."`
 	AuthWebhookFailOpen   bool   `name:"auth-webhook-fail-open" group:"Authentication" default:"false" help:"Allow any token to publish and subscribe while --auth-webhook is unavailable. By default, tokens that no other source recognizes are then rejected."`
 
-	Open bool `name:"open" group:"Authentication" default:"false" help:"Allow a non-loopback --http address without authentication, and a start beside a sluice.yaml that secures the same --data."`
+	Open bool `name:"open" group:"Authentication" default:"false" help:"Run without authentication although other machines reach the node, directly or through a proxy, or although its --data was secured."`
 
 	PublicRooms             []string `name:"public-rooms" group:"Access" placeholder:"PATTERN,..." help:"Rooms that can be played without a token: names, prefix*, or * for all. Publishing, chat, events, lists and recordings still require a token."`
 	PublicViewersPerAddress int      `name:"public-viewers-per-address" group:"Access" default:"200" placeholder:"N" help:"Maximum number of anonymous viewers of public rooms per IP address (IPv6: per /64) on this node. Loopback is exempt; behind a proxy, set --trusted-proxies. 0: no limit."`

@@ -144,22 +144,36 @@ func (c *Config) checkMedia() error {
 	return settingError("media", err)
 }
 
-// checkExposure rejects a non-loopback HTTP listener that has no authentication or
-// whose media port is on loopback.
+// checkExposure rejects a node that other machines reach, directly or through a proxy, if it has no
+// authentication. It also rejects a media port on loopback beside a public HTTP listener.
 func (c *Config) checkExposure() error {
 	host, _, err := splitAddress(c.HTTP)
-	if err != nil || httpx.IsLoopback(host) {
+	if err != nil {
 		return nil //nolint:nilerr // checkHTTP reports the error
 	}
+	const remedy = "set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to allow all clients"
 	var errs []error
-	if !c.authenticates() && !c.Open {
-		errs = append(errs, fmt.Errorf("http: %s can be reached from other machines and no authentication is configured: "+
-			"set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to allow all clients", c.HTTP))
+	isPublic := !httpx.IsLoopback(host)
+	switch {
+	case c.authenticates() || c.Open:
+	case isPublic:
+		errs = append(errs, fmt.Errorf("http: %s can be reached from other machines and no authentication is configured: %s", c.HTTP, remedy))
+	case c.isProxied():
+		errs = append(errs, errors.New("url, node-url, trusted-proxies: other machines reach this node through a proxy and no authentication is configured: "+remedy))
 	}
-	if media, _, err := splitAddress(c.Media); err == nil && httpx.IsLoopback(media) {
+	if media, _, err := splitAddress(c.Media); err == nil && isPublic && httpx.IsLoopback(media) {
 		errs = append(errs, fmt.Errorf("media: %s cannot be reached by remote clients of --http %s: omit --media, or use a public address", c.Media, c.HTTP))
 	}
 	return errors.Join(errs...)
+}
+
+// isProxied reports whether the settings imply remote clients, whatever the listen address is.
+func (c *Config) isProxied() bool {
+	isRemote := func(address string) bool {
+		u, err := url.Parse(address)
+		return err == nil && u.Host != "" && !httpx.IsLoopback(u.Hostname())
+	}
+	return len(c.TrustedProxies) > 0 || isRemote(c.URL) || isRemote(c.NodeURL)
 }
 
 // checkAuth validates the authentication settings that depend on each other.

@@ -76,7 +76,7 @@ func TestCheck(t *testing.T) {
 		{"negative HSTS", func(c *gateway.Config) { c.HSTS = -1 }, "hsts: "},
 		{"URL with query", func(c *gateway.Config) { c.URL = "https://example.com/?a" }, "url: "},
 		{"URL with user", func(c *gateway.Config) { c.NodeURL = "https://a@example.com" }, "node-url: "},
-		{"URL with path", func(c *gateway.Config) { c.URL = "https://example.com/live" }, ""},
+		{"URL with path", func(c *gateway.Config) { c.URL, c.Open = "https://example.com/live", true }, ""},
 		{"node with dot", func(c *gateway.Config) { c.Node = "a.b" }, "node: "},
 		{"reserved node", func(c *gateway.Config) { c.Node = "self" }, "node: "},
 		{"node", func(c *gateway.Config) { c.Node = "fra-1" }, ""},

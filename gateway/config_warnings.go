@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/netip"
-	"net/url"
 	"slices"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
@@ -20,10 +19,6 @@ func warnOfExposure(cfg *Config, log *slog.Logger) {
 	}
 	if host, _, err := splitAddress(cfg.Admin); err == nil && !httpx.IsLoopback(host) {
 		log.Warn("the admin listener can be reached from other machines and has no authentication: it exposes metrics and profiles", "addr", cfg.Admin)
-	}
-	if cfg.isProxied() && !cfg.authenticates() && !cfg.Open {
-		log.Warn("no authentication is configured, but --url, --node-url or --trusted-proxies suggests that other machines reach this node: " +
-			"set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to allow all clients")
 	}
 	if !cfg.authenticates() && !cfg.Open && statRegular(cfg.File) != nil {
 		if file, err := readConfigFile(cfg.File); err == nil && len(file.values) == 0 { // typical of a failed deployment
@@ -45,15 +40,6 @@ func logWarnings(log *slog.Logger, warnings []doctor.Result) {
 	for _, w := range warnings {
 		log.Warn("unsafe configuration", "target", w.Target, "seen", w.Seen, "do", w.Remedy)
 	}
-}
-
-// isProxied reports whether the settings imply remote clients, whatever the listen address is.
-func (c *Config) isProxied() bool {
-	isRemote := func(address string) bool {
-		u, err := url.Parse(address)
-		return address != "" && err == nil && !httpx.IsLoopback(u.Hostname())
-	}
-	return len(c.TrustedProxies) > 0 || isRemote(c.URL) || isRemote(c.NodeURL)
 }
 
 func (c *Config) keySetWarnings() []doctor.Result {

@@ -73,7 +73,7 @@ func TestSIGHUP(t *testing.T) {
 	cfg := fixture.LoopbackConfig(t)
 	_, log, hangup, set := fixture.StartReloadable(t, cfg)
 	changed := cfg
-	changed.URL, changed.MaxRooms, changed.DrainDeadline = "https://elsewhere.example", 1, time.Second
+	changed.URL, changed.MaxRooms, changed.DrainDeadline = "http://localhost:8000", 1, time.Second
 	set(changed, nil)
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the reload", func() bool { return log.Count("configuration reloaded") == 1 })

@@ -66,11 +66,10 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 	}
 	return api.New(api.Config{
 		Node: g.node, Reconcile: g.rooms.Reconcile,
-		Access: g.access, Aliases: cfg.Aliases, AllowQueryToken: cfg.AuthAllowQuery, AllowBareToken: cfg.AuthAllowBare, InFlight: g.inFlight, Log: g.log,
+		Access: g.access, LocalOnly: !cfg.Open, Aliases: cfg.Aliases, AllowQueryToken: cfg.AuthAllowQuery, AllowBareToken: cfg.AuthAllowBare, InFlight: g.inFlight, Log: g.log,
 		OnEncoder: g.ingest.NoteEncoder,
 		URLs:      api.URLs{Base: g.url, FollowHost: cfg.URL == "", Advertised: g.media.Sessions.Candidates(), RelativeLocation: cfg.RelativeLocation},
 		Origins: api.Origins{
-			Open:        cfg.Open,
 			URLs:        append([]string{g.url, cfg.NodeURL}, cfg.CORSOrigins...),
 			Hosts:       slices.Concat(cfg.ACMEDomains, cfg.Advertise, []string{cfg.HTTP}),
 			Certificate: g.secrets.cert.Load,

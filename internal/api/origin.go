@@ -21,11 +21,8 @@ import (
 type OriginPolicy int
 
 const (
-	// TrustedOrigins admits only trusted pages, unless Origins.Open is set. It is the
-	// default, so that a new route is protected.
+	// TrustedOrigins admits only trusted pages. It is the default, so that a new route is protected.
 	TrustedOrigins OriginPolicy = iota
-	// TrustedOriginsAlways is TrustedOrigins regardless of Origins.Open.
-	TrustedOriginsAlways
 	// AnyOrigin is for the routes that participants use.
 	AnyOrigin
 	// MarkedOrigins is AnyOrigin, but sets Request.Untrusted where TrustedOrigins would refuse.
@@ -34,35 +31,38 @@ const (
 
 // Origins lists what a node trusts besides loopback and its own pages.
 type Origins struct {
-	Open  bool     // the operator has chosen to run a public node without authentication
 	URLs  []string // trusted origins and the node's URLs; "*" trusts every page
 	Hosts []string // further names of the node, with or without a port
 	// Certificate returns the operator's current certificate, or nil. Its names are trusted hosts.
 	Certificate func() *tls.Certificate
 }
 
-// checkOrigin applies a route's OriginPolicy.
+// checkOrigin protects a node without authentication from remote clients, and applies a route's OriginPolicy.
 func (s *Server) checkOrigin(r *Request, route *Route) error {
+	if err := s.checkProxied(r); err != nil {
+		return err
+	}
 	switch {
 	case route.Origin == MarkedOrigins:
-		r.Untrusted = s.requireTrusted(r, TrustedOrigins) != nil
+		r.Untrusted = s.requireTrusted(r) != nil
 	case route.Origin != AnyOrigin && strings.HasPrefix(route.Path, "/v1/"):
-		return s.requireTrusted(r, route.Origin)
+		return s.requireTrusted(r)
 	}
 	return nil
 }
 
-func (s *Server) requireTrusted(r *Request, policy OriginPolicy) error {
+func (s *Server) requireTrusted(r *Request) error {
 	trusted := s.cfg.Origins
 	// The node that received a proxied request has checked it, with its original headers.
-	if s.cfg.Access.Enabled() || r.Method == http.MethodOptions || r.Hops() > 0 ||
-		trusted.Open && policy != TrustedOriginsAlways || slices.Contains(trusted.URLs, "*") {
+	if s.cfg.Access.Enabled() || r.Method == http.MethodOptions || r.Hops() > 0 || slices.Contains(trusted.URLs, "*") {
 		return nil
 	}
 	if origin := r.Header.Get("Origin"); origin != "" && !isTrustedOrigin(r.Request, origin, trusted.URLs) {
 		return problem.New("origin-refused")
 	}
-	if !fromBrowser(r.Request) || reach.IsForwarded(r.Request) || trusted.isOwnHost(hostOf("//"+r.Host)) {
+	// Only the local network resolves a local name, and the operator of an open node trusts that network.
+	isOnTrustedNetwork := !s.cfg.LocalOnly && reach.IsLocalHost(r.Host)
+	if !fromBrowser(r.Request) || isOnTrustedNetwork || trusted.isOwnHost(hostOf("//"+r.Host)) {
 		return nil
 	}
 	return problem.Newf("origin-refused", "The Host of this request is not a configured name of the node. Name it in --url or --cors-origins, or configure authentication.")

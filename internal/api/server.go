@@ -28,10 +28,11 @@ type Config struct {
 	Node      *node.Node
 	Reconcile func(room string)
 
-	Access  *access.Authority
-	Origins Origins
-	URLs    URLs
-	Aliases []string // AliasMediaMTX and AliasBroadcastBox
+	Access    *access.Authority
+	LocalOnly bool // while it has no authentication, the node serves only its own machine
+	Origins   Origins
+	URLs      URLs
+	Aliases   []string // AliasMediaMTX and AliasBroadcastBox
 
 	AllowQueryToken bool // accept ?token= on WHIP, WHEP and HLS URLs
 	AllowBareToken  bool // accept an Authorization header without "Bearer"

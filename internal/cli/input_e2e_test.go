@@ -79,9 +79,6 @@ func TestRiskySettingsAreReported(t *testing.T) {
 		text            string
 		inLog, inDoctor bool
 	}{
-		"public URL":          {[]string{"--url", "https://media.example"}, open, true, true},
-		"public node URL":     {[]string{"--node-url", "https://media.example"}, open, true, true},
-		"proxy":               {[]string{"--trusted-proxies", "127.0.0.0/8"}, open, true, true},
 		"proxy and tokens":    {[]string{"--trusted-proxies", "127.0.0.0/8", "--auth-token-file", tokenFile(t)}, open, false, false},
 		"open on purpose":     {[]string{"--trusted-proxies", "127.0.0.0/8", "--open"}, open, false, true},
 		"loopback URL":        {[]string{"--node-url", "http://localhost"}, open, false, false},

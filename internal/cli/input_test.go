@@ -62,7 +62,7 @@ func TestConfigStructureLimits(t *testing.T) {
 			t.Errorf("%s: got %.150v, want a limit with file and line", name, err)
 		}
 	}
-	path := configFile(t, "# "+repeat("[", 2000)+"\ntrusted-proxies:\n"+repeat("- 192.0.2.0/24\n", 2000))
+	path := configFile(t, "# "+repeat("[", 2000)+"\nopen: true\ntrusted-proxies:\n"+repeat("- 192.0.2.0/24\n", 2000))
 	if err := run(t.Context(), []string{"config", "check", path}, io.Discard, io.Discard); err != nil {
 		t.Errorf("a flat list: %v", err)
 	}

@@ -40,7 +40,7 @@ func (h *Cluster) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: "/v1/cluster", Auth: api.Operator, Handler: h.get},
 		{Method: "POST", Path: "/v1/cluster/transfer", Auth: api.Operator, Handler: h.transferLeadership, Accepts: api.JSON},
-		{Method: "GET", Path: "/v1/cluster/snapshot", Auth: api.Operator, Handler: h.backup, Origin: api.TrustedOriginsAlways, Consistency: api.CurrentOrOperator}, // contains keys
+		{Method: "GET", Path: "/v1/cluster/snapshot", Auth: api.Operator, Handler: h.backup, Consistency: api.CurrentOrOperator}, // contains keys
 		{Method: "GET", Path: "/v1/nodes", Auth: api.Operator, Handler: h.listNodes},
 		{Method: "GET", Path: "/v1/nodes/:node", Auth: api.Operator, Place: h.placeDirect, Handler: h.getNode},
 		{Method: "DELETE", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.removeNode, Query: []string{"force"}},

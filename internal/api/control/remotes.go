@@ -30,9 +30,8 @@ func (h *Remotes) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: list, Location: owner, Auth: admin, Handler: h.list},
 		{Method: "GET", Path: item, Location: owner, Auth: admin, Handler: h.get},
-		// Even on an open node, a foreign page must not reach the addresses of --dial-allow.
-		{Method: "PUT", Path: item, Location: owner, Auth: admin, Handler: h.put, Query: query, Origin: api.TrustedOriginsAlways},
-		{Method: "PATCH", Path: item, Location: owner, Auth: admin, Handler: h.patch, Query: query, Origin: api.TrustedOriginsAlways},
+		{Method: "PUT", Path: item, Location: owner, Auth: admin, Handler: h.put, Query: query},
+		{Method: "PATCH", Path: item, Location: owner, Auth: admin, Handler: h.patch, Query: query},
 		{Method: "DELETE", Path: item, Location: owner, Auth: admin, Handler: h.delete},
 	}
 }

@@ -1,6 +1,6 @@
 // Package reach tells how an HTTP client has reached this node, so that the response can name
-// addresses that work for that client. All of it comes from the client, and may shape only the
-// response to the same request.
+// addresses that work for that client. All of it comes from the client, and may shape or refuse only
+// the response to the same request.
 package reach
 
 import (
@@ -35,7 +35,7 @@ func Of(r *http.Request) Route {
 	}
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if unknown
 	source := peer.Addr().Unmap().WithZone("")
-	if IsForwarded(r) || r.Proto == "HTTP/1.0" { // older releases of nginx proxy with that version, and add no header
+	if isProxied(r) {
 		if !isForwardedFor(r, source) || !IsPublic(source) {
 			return Route{}
 		}
@@ -88,9 +88,36 @@ func IsLocalHost(host string) bool {
 
 var forwardingHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"}
 
-// IsForwarded reports whether a request has a header that proxies add.
-func IsForwarded(r *http.Request) bool {
-	return slices.ContainsFunc(forwardingHeaders, func(name string) bool { return r.Header.Get(name) != "" })
+// isProxied reports whether a request has a header that proxies add, or is in HTTP/1.0. Older releases
+// of nginx proxy with that version, and add no header.
+func isProxied(r *http.Request) bool {
+	return r.Proto == "HTTP/1.0" || slices.ContainsFunc(forwardingHeaders, func(name string) bool { return r.Header.Get(name) != "" })
+}
+
+// IsProxiedForRemote reports whether a proxy has passed on a request for a client that may be on another
+// machine. Every hop counts, because the client itself may have written all but the last.
+func IsProxiedForRemote(r *http.Request) bool {
+	if !isProxied(r) {
+		return false
+	}
+	clients := forwardedClients(r.Header)
+	return len(clients) == 0 || slices.ContainsFunc(clients, func(a netip.Addr) bool { return !a.IsLoopback() })
+}
+
+// forwardedClients returns the clients that the headers name, with a zero Addr for each that is no address.
+func forwardedClients(h http.Header) (clients []netip.Addr) {
+	fields := func(name string) []string {
+		return strings.FieldsFunc(strings.Join(h.Values(name), ","), func(r rune) bool { return strings.ContainsRune(",; \t", r) })
+	}
+	for _, hop := range slices.Concat(fields("X-Forwarded-For"), fields("X-Real-Ip")) {
+		clients = append(clients, addrOfHost(hop))
+	}
+	for _, pair := range fields("Forwarded") { // RFC 7239 section 4
+		if name, value, _ := strings.Cut(pair, "="); strings.EqualFold(name, "for") {
+			clients = append(clients, addrOfHost(strings.Trim(value, `"`)))
+		}
+	}
+	return clients
 }
 
 // isForwardedFor reports whether source is a client that a trusted proxy has named, and not the proxy.

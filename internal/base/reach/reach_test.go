@@ -86,3 +86,27 @@ func TestOrigin(t *testing.T) {
 		}
 	}
 }
+
+func TestIsProxiedForRemote(t *testing.T) {
+	for _, tt := range []struct {
+		proto  string
+		header http.Header
+		want   bool
+	}{
+		{"HTTP/1.1", nil, false},
+		{"HTTP/1.0", nil, true},
+		{"HTTP/1.0", http.Header{"X-Real-Ip": {"::ffff:127.0.0.1"}}, false},
+		{"HTTP/1.1", http.Header{"X-Real-Ip": {"192.168.1.5"}}, true},
+		{"HTTP/1.1", http.Header{"X-Forwarded-For": {"::1, 127.0.0.1:50000"}}, false},
+		{"HTTP/1.1", http.Header{"X-Forwarded-For": {"127.0.0.1", "203.0.113.9"}}, true},
+		{"HTTP/1.1", http.Header{"X-Forwarded-For": {"203.0.113.9, 127.0.0.1"}}, true},
+		{"HTTP/1.1", http.Header{"X-Forwarded-For": {"unknown"}}, true},
+		{"HTTP/1.1", http.Header{"X-Forwarded-Proto": {"https"}}, true},
+		{"HTTP/1.1", http.Header{"Forwarded": {`for="[::1]:50000";proto=https`}}, false},
+		{"HTTP/1.1", http.Header{"Forwarded": {"proto=https;For=203.0.113.9"}, "X-Forwarded-For": {"127.0.0.1"}}, true},
+	} {
+		if got := reach.IsProxiedForRemote(&http.Request{Proto: tt.proto, Header: tt.header}); got != tt.want {
+			t.Errorf("%s %v: got %t, want %t", tt.proto, tt.header, got, tt.want)
+		}
+	}
+}

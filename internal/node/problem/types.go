@@ -44,6 +44,7 @@ var types = []Type{
 	{"token-not-newer", http.StatusUnprocessableEntity, "The token expires before the session's current token.", "Refresh a session with a newer token.", 0},
 	{"insufficient-scope", http.StatusForbidden, "The token does not allow this request.", "Ask the operator for a token with the required grant for this room.", 0},
 	{"origin-refused", http.StatusForbidden, "Pages of other sites may not control this node.", "The node has no authentication. Configure it, or allow the page's origin with --cors-origins.", 0},
+	{"proxy-refused", http.StatusForbidden, "This node serves only its own machine.", "The request came through a proxy, and the node has no authentication. Configure it, or start the node with --open to allow all clients.", 0},
 	{"identity-reserved", http.StatusForbidden, "This identity belongs to a member of the room.", "Join under another identity, or with a token that was issued for this one.", 0},
 	{"publication-reserved", http.StatusForbidden, "This publication name belongs to a member of the room.", "Publish to the URL that join returned, or under another name.", 0},
 	{"room-locked", http.StatusForbidden, "The room is locked.", "Ask a moderator to unlock it. Current participants are not affected.", 0},

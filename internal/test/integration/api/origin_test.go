@@ -37,18 +37,18 @@ func TestAccessForeignOrigins(t *testing.T) {
 		}
 	}
 	open := fixture.Start(t, func(c *gateway.Config) { c.Open = true })
-	fixture.WantStatus(t, open, 200, "/v1/rooms", "Origin", "https://other.example")
+	fixture.WantStatus(t, open, 403, "/v1/rooms", "Origin", "https://other.example")
 	fixture.WantStatus(t, open, 403, snapshotPath, "Origin", "https://other.example")
 	fixture.WantStatus(t, fixture.Start(t, fixture.WithTokens(t)), 200, snapshotPath, "Origin", "https://other.example", "Authorization", "Bearer all-admin-key")
 }
 
 func TestAccessDNSRebinding(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t, func(c *gateway.Config) { c.Open, c.NodeURL = false, "https://media.example" })
+	n := fixture.Start(t, func(c *gateway.Config) { c.NodeURL = "https://media.example" })
 	for host, status := range map[string]int{"other.example": 403, "other.example:8080": 403, "localhost:1": 200, "192.0.2.1": 200, "[::1]:1": 200, "Media.example": 200} {
 		fixture.WantStatus(t, n, status, snapshotPath, "Host", host, "User-Agent", "Mozilla/5.0")
 		fixture.WantStatus(t, n, status, snapshotPath, "Host", host, "Origin", "http://"+host)
 		fixture.WantStatus(t, n, 200, snapshotPath, "Host", host)
-		fixture.WantStatus(t, n, 200, snapshotPath, "Host", host, "Origin", "https://"+host, "X-Forwarded-For", "203.0.113.9")
+		fixture.WantStatus(t, n, status, snapshotPath, "Host", host, "Origin", "https://"+host, "X-Forwarded-For", "203.0.113.9")
 	}
 }
