@@ -136,7 +136,7 @@ func (c *Config) localURL(host string, port uint16) string {
 func (c *Config) startupErrors() []error {
 	open := *c
 	open.Open = true
-	return flattenErrors(c.Explain(errors.Join(append([]error{open.Check()}, c.fileErrors()...)...)))
+	return flattenErrors(c.Explain(errors.Join(append([]error{open.Check(), c.CheckSecured()}, c.fileErrors()...)...)))
 }
 
 // flattenErrors recursively splits an error created by errors.Join.

@@ -31,7 +31,7 @@ func (c *Config) Preflight(ctx context.Context) (warnings, refusals []error) {
 	err, doubts := c.Check(), c.inputWarnings()
 	if err == nil { // the rest relies on valid settings
 		doubts = append(doubts, c.ffmpegWarnings(ctx)...)
-		err = c.checkInputs(ctx)
+		err = errors.Join(c.checkInputs(ctx), c.CheckSecured())
 	}
 	return flattenErrors(c.Explain(errors.Join(doubts...))), flattenErrors(c.Explain(err))
 }

@@ -20,11 +20,6 @@ func warnOfExposure(cfg *Config, log *slog.Logger) {
 	if host, _, err := splitAddress(cfg.Admin); err == nil && !httpx.IsLoopback(host) {
 		log.Warn("the admin listener can be reached from other machines and has no authentication: it exposes metrics and profiles", "addr", cfg.Admin)
 	}
-	if !cfg.authenticates() && !cfg.Open && statRegular(cfg.File) != nil {
-		if file, err := readConfigFile(cfg.File); err == nil && len(file.values) == 0 { // typical of a failed deployment
-			log.Warn("the configuration file has no settings, and no authentication is configured", "file", cfg.File)
-		}
-	}
 	logWarnings(log, slices.Concat(cfg.keySetWarnings(), cfg.writableFileWarnings()))
 }
 

@@ -124,6 +124,9 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}
+	if err := cfg.CheckSecured(); err != nil {
+		return nil, err
+	}
 	ctx := context.Background() //nolint:forbidigo // the released signature has none; each step has its own timeout
 	g := &Gateway{cfg: cfg, log: log, ready: make(chan struct{})}
 	g.memory = g.newLedger()

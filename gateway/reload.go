@@ -144,6 +144,9 @@ func (r *reloader) reload(ctx context.Context) error {
 	if err := r.secrets.load(next); err != nil {
 		return err
 	}
+	if err := next.markSecured(); err != nil { // the new keys apply nevertheless
+		r.log.Error("the data will not remember that it is secured until the next reload or start", "err", err)
+	}
 	allow, _ := next.dialAllow() // Check has parsed it
 	r.dialer.SetAllow(allow)
 	r.drainer.SetSettings(next.drainSettings())

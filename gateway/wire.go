@@ -57,6 +57,9 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := cfg.markSecured(); err != nil {
+		return err
+	}
 	registry := g.node.Registry
 	g.rpc = noderpc.New(g.node, g.log)
 	g.access = access.New(access.Config{

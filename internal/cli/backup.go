@@ -38,9 +38,6 @@ func (c *backupCmd) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err == nil && summary.Diverged {
 		_, err = fmt.Fprintln(stderr, "warning: this node has left its cluster, because it has changes that the leader lacks. The leader's own changes are not in this backup, so back up the leader too.")
 	}
-	if err == nil && !authenticates(&c.Config) {
-		_, err = fmt.Fprintln(stderr, "warning: these settings have no authentication. If the node has, repeat the backup with its --config, flags and environment.")
-	}
 	return err
 }
 
@@ -129,4 +126,8 @@ func restoreWarnings(summary *backup.Summary) (warnings []string) {
 		warnings = append(warnings, "SLUICE_DATA is set, and overrides the restored data directory, "+cfg.Data+". Unset it before you start the node.")
 	}
 	return warnings
+}
+
+func authenticates(cfg *gateway.Config) bool {
+	return cfg.AuthTokenFile != "" || cfg.AuthKeyFile != "" || cfg.AuthJWKS != "" || cfg.AuthWebhook != ""
 }

@@ -67,5 +67,35 @@ func TestRecoveryHints(t *testing.T) {
 	sluice(t, "init").expect(t, 1, "the admin key is also in keys.txt")
 	roomsOf(t, n.URL())("list --token-file keys.txt").expect(t, 2, "the admin key is also in keys.txt")
 	snapshot := fixture.AsNode(n).Do(t, "GET", "/v1/cluster/snapshot", fixture.BearerOf(strings.TrimSpace(contentOf(t, "admin.txt"))), "")
-	sluice(t, "cluster", "recover", "--data", t.TempDir(), "--snapshot", keyFile(t, snapshot.Body)).expect(t, 0, "no authentication")
+	data := t.TempDir()
+	sluice(t, "cluster", "recover", "--data", data, "--snapshot", keyFile(t, snapshot.Body)).expect(t, 0, "--config")
+	expectSecured(t, data)
+}
+
+// expectSecured requires that a node without authentication refuses to start on data.
+func expectSecured(t *testing.T, data string) {
+	t.Helper()
+	cfg := fixture.LoopbackConfig(t)
+	cfg.Data = data
+	if err := cfg.CheckSecured(); err == nil || !strings.Contains(err.Error(), "was secured") {
+		t.Errorf("got %v, want a refusal of secured data", err)
+	}
+}
+
+func TestBackupKeepsDataSecured(t *testing.T) {
+	initWith(t, "")
+	startConfigured(t)
+	archive := backUp(t)
+	removeConfig := func() {
+		if err := os.Remove(initConfig); err != nil {
+			t.Fatal(err)
+		}
+	}
+	removeConfig()
+	sluice(t, "backup", "-o", "without-keys.tar.gz").expect(t, 1, "was secured")
+
+	t.Chdir(t.TempDir())
+	sluice(t, "restore", archive).expect(t, 0)
+	removeConfig()
+	expectSecured(t, "sluice-data")
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/node"
 )
 
 // clusterCmd holds the subcommands of `sluice cluster`.
@@ -170,8 +171,8 @@ func recoverCluster(data string, confirmed bool, stdout io.Writer) error {
 	return printRecoveryHint(stdout)
 }
 
-const snapshotWarning = "Warning: a snapshot has no configuration or key files, and without them the node has no authentication.\n" +
-	"Put them back and pass --config. A file of sluice backup includes them."
+const snapshotNotice = "A snapshot has no configuration or key files. The node starts once you put them back and pass --config,\n" +
+	"or with --open if it had no authentication."
 
 // restoreCluster creates a registry from a backup.
 func restoreCluster(data, backup string, stdout io.Writer) error {
@@ -189,11 +190,15 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 	case err != nil:
 		return err
 	}
+	// A snapshot does not say whether its node had authentication.
+	if err := node.MarkSecured(data); err != nil {
+		return err
+	}
 	checksum := "Checksum verified."
 	if !restored.Verified {
 		checksum = "The backup has no checksum, so a changed value would go unnoticed."
 	}
-	if _, err := fmt.Fprintf(stdout, "Restored rooms: %d, revocations: %d. %s\n%s\n", restored.Rooms, restored.Revocations, checksum, snapshotWarning); err != nil {
+	if _, err := fmt.Fprintf(stdout, "Restored rooms: %d, revocations: %d. %s\n%s\n", restored.Rooms, restored.Revocations, checksum, snapshotNotice); err != nil {
 		return err
 	}
 	return printRecoveryHint(stdout)

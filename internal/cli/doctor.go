@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
@@ -52,11 +51,7 @@ func (cmd *doctorCmd) report(ctx context.Context) (*doctor.Report, error) {
 		if cmd.Room != "" || cmd.TokenFile != "" || cmd.Insecure {
 			return nil, errors.New("--room, --token-file and --insecure require a URL: sluice doctor URL")
 		}
-		node := cmd.Examined(ctx)
-		if err := checkUnusedConfig(&cmd.Config, slog.New(slog.DiscardHandler)); err != nil {
-			node.Refused = append(node.Refused, fmt.Errorf("config, open: %w", err))
-		}
-		return doctor.Examine(ctx, node), nil
+		return doctor.Examine(ctx, cmd.Examined(ctx)), nil
 	}
 	token, err := cmd.token()
 	if err != nil {

@@ -82,7 +82,6 @@ func TestRiskySettingsAreReported(t *testing.T) {
 		"proxy and tokens":    {[]string{"--trusted-proxies", "127.0.0.0/8", "--auth-token-file", tokenFile(t)}, open, false, false},
 		"open on purpose":     {[]string{"--trusted-proxies", "127.0.0.0/8", "--open"}, open, false, true},
 		"loopback URL":        {[]string{"--node-url", "http://localhost"}, open, false, false},
-		"empty config":        {[]string{"--config", configFile(t, "")}, open, true, false},
 		"members by name":     {[]string{"--auth-token-file", tokenFile(t)}, "name is a password", false, true},
 		"members by token":    {[]string{"--auth-token-file", tokenFile(t), "--member-proof", "token"}, "name is a password", false, false},
 		"key set":             {[]string{"--auth-jwks", jwks.URL}, unscoped, true, true},

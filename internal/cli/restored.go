@@ -10,6 +10,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/cli/backup"
 )
 
+// initConfig is the configuration file that sluice init writes. A node reads it only with --config.
+const initConfig = "sluice.yaml"
+
 // checkRestored compares a node's settings with what sluice restore may have left. It returns an error if the node
 // would start empty, and logs a warning for restored settings that it would not use.
 func checkRestored(cfg *gateway.Config, log *slog.Logger) error {
@@ -37,4 +40,15 @@ func checkRestored(cfg *gateway.Config, log *slog.Logger) error {
 func hasRegistry(data string) bool {
 	_, err := os.Stat(filepath.Join(data, "registry"))
 	return err == nil
+}
+
+// isSamePath reports whether two paths name the same file, or would once it is created.
+func isSamePath(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA == nil || errB == nil {
+		return errA == nil && errB == nil && os.SameFile(infoA, infoB)
+	}
+	a, b = filepath.Clean(a), filepath.Clean(b)
+	return a == b || a != filepath.Dir(a) && filepath.Base(a) == filepath.Base(b) && isSamePath(filepath.Dir(a), filepath.Dir(b))
 }

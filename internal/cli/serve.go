@@ -23,7 +23,7 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	setLevel(level, cfg.LogLevel)
 	log := newLogger(stderr, cfg.LogFormat, level)
 	warnUnknownEnvVars(log)
-	if err := errors.Join(checkRestored(&cfg, log), checkUnusedConfig(&cfg, log)); err != nil {
+	if err := checkRestored(&cfg, log); err != nil {
 		return err
 	}
 	cfg.OpenAPI = openAPI

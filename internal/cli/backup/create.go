@@ -26,7 +26,7 @@ func Create(ctx context.Context, cfg *gateway.Config, work string) (path string,
 	if _, err := os.Stat(registry); errors.Is(err, fs.ErrNotExist) {
 		return "", nil, fmt.Errorf("there is no registry at %s: use the working directory and the settings with which the node has run", registry)
 	}
-	if err := cfg.Check(); err != nil {
+	if err := errors.Join(cfg.Check(), cfg.CheckSecured()); err != nil { // or the backup would lack the keys
 		return "", nil, err
 	}
 	l, err := newLayout(cfg)

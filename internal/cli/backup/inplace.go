@@ -7,13 +7,16 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/node"
 )
 
 // The package and the image run a node in its data directory, and name that in SLUICE_DATA, which
 // overrides a restored configuration. A restore into that directory must put the data there.
 
 // dataFiles are the entries of a data directory that a restore creates.
-func dataFiles() []string { return []string{"registry", "node-id", "cluster-identity.pem"} }
+func dataFiles() []string {
+	return []string{node.SecuredFile, "registry", "node-id", "cluster-identity.pem"}
+}
 
 // isDataDir reports whether a node will have dir as its data directory: the original had, or SLUICE_DATA names it.
 func isDataDir(dir string, moves []Move) bool {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/node"
 )
 
 // layout describes the directory that a restore creates.
@@ -33,6 +34,7 @@ func newLayout(cfg *gateway.Config) (*layout, error) {
 	}
 	for _, f := range []file{
 		{"admin.txt", filepath.Join(filepath.Dir(cfg.File), "admin.txt")},
+		{filepath.Join(l.cfg.Data, node.SecuredFile), filepath.Join(cfg.Data, node.SecuredFile)},
 		{filepath.Join(l.cfg.Data, "node-id"), filepath.Join(cfg.Data, "node-id")},
 		{filepath.Join(l.cfg.Data, "cluster-identity.pem"), filepath.Join(cfg.Data, "cluster-identity.pem")},
 	} {
