@@ -37,7 +37,7 @@ type Config struct {
 
 	AuthTokenFile string `name:"auth-token-file" group:"Authentication" failclosed:"" placeholder:"FILE" reload:"yes" help:"File of static tokens, one per line: token room-pattern grant,grant, optionally followed by name=Display Name. Grants are publish, subscribe, record, moderate, admin, call and all; a pattern is a room or prefix*. Reloaded when the file changes."`
 	AuthKeyFile   string `name:"auth-key-file" group:"Authentication" failclosed:"" placeholder:"FILE" reload:"yes" help:"Key that verifies JWTs: an HMAC secret of at least 32 bytes, or PEM public keys (RS256, ES256, EdDSA). Reloaded when the file changes."`
-	AuthJWKS      string `name:"auth-jwks" group:"Authentication" failclosed:"" placeholder:"URL" help:"URL of a JSON Web Key Set that verifies JWTs (RSA, ECDSA or Ed25519 keys); must be https or loopback. Keys are prefetched, and stay cached for a day if the URL is unreachable."`
+	AuthJWKS      string `name:"auth-jwks" group:"Authentication" failclosed:"" placeholder:"URL" help:"URL of a JSON Web Key Set that verifies JWTs (RSA, ECDSA or Ed25519 keys); must be https or loopback. Requires --auth-issuer and --auth-audience. Keys are prefetched, and stay cached for a day if the URL is unreachable."`
 	AuthIssuer    string `name:"auth-issuer" group:"Authentication" placeholder:"TEXT" help:"Required iss claim of JWTs verified by --auth-key-file and --auth-jwks. Empty: not checked."`
 	AuthAudience  string `name:"auth-audience" group:"Authentication" placeholder:"TEXT" help:"Value that the aud claim of those JWTs must contain. Empty: not checked."`
 

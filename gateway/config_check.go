@@ -191,7 +191,7 @@ func (c *Config) checkAuth() error {
 	if c.AuthKeyFile == "" && c.AuthJWKS == "" && (c.AuthIssuer != "" || c.AuthAudience != "") {
 		errs = append(errs, errors.New("auth-issuer, auth-audience: require auth-key-file or auth-jwks"))
 	}
-	errs = append(errs, settingError("auth-jwks", checkURL(c.AuthJWKS)), settingError("auth-webhook", checkURL(c.AuthWebhook)), c.checkSharedKeySet())
+	errs = append(errs, settingError("auth-jwks", c.checkKeySet()), settingError("auth-webhook", checkURL(c.AuthWebhook)))
 	return errors.Join(errs...)
 }
 

@@ -26,7 +26,7 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		Refused: c.startupErrors(), URL: c.URL, Cert: c.TLSCert, Key: c.TLSKey, Data: c.Data,
 		Asks: c.authenticates(), Dated: c.AuthKeyFile != "" || c.AuthJWKS != "" || c.isClustered(), Buffer: session.SocketBuffer,
 		Proxied: c.isProxied(), MembersByName: c.MemberProof != access.ProofToken,
-		AccessWarnings: slices.Concat(c.keySetWarnings(), c.writableFileWarnings(), c.readableFileWarnings()),
+		AccessWarnings: slices.Concat(c.writableFileWarnings(), c.readableFileWarnings()),
 		FFmpeg:         c.examineFFmpeg,
 		Kafka:          c.examineKafka,
 		HLSJS:          c.hlsjsSource(),

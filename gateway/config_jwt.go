@@ -70,26 +70,22 @@ func (c *Config) checkJWTPolicy() error {
 	return errors.Join(errs...)
 }
 
-// Patterns for the host and path of key sets with which a provider signs the tokens of
-// all its customers.
-var (
-	// Firebase and Microsoft Entra name the customer in both iss and aud.
-	sharedKeySet = regexp.MustCompile(`^(www\.googleapis\.com/.*/securetoken@system\.gserviceaccount\.com$|` +
-		`(login\.microsoftonline\.(com|us)|login\.microsoft\.com|(login|sts)\.windows\.net)/)`)
-	// Google and Apple sign-in use the same iss for all customers.
-	sharedIssuerKeySet = regexp.MustCompile(`^(www\.googleapis\.com/oauth2/v\d/certs|appleid\.apple\.com/auth/keys)$`)
-)
+// sharedIssuerKeySet matches the host and path of the key sets of Google and Apple sign-in, whose
+// tokens have the same iss for all customers.
+var sharedIssuerKeySet = regexp.MustCompile(`^(www\.googleapis\.com/oauth2/v\d/certs|appleid\.apple\.com/auth/keys)$`)
 
-// checkSharedKeySet rejects a well-known shared key set unless a claim ties tokens to
-// one customer.
-func (c *Config) checkSharedKeySet() error {
-	u, err := url.Parse(c.AuthJWKS)
-	if err != nil || c.AuthAudience != "" && len(c.AuthAudienceClaim) == 0 { // another customer may control a mapped claim
-		return nil //nolint:nilerr // checkURL reports it
+// checkKeySet requires the claims that tie a key set's tokens to this node (RFC 8725 sections 3.8 and 3.9).
+func (c *Config) checkKeySet() error {
+	if err := checkURL(c.AuthJWKS); err != nil || c.AuthJWKS == "" {
+		return err
 	}
+	if c.AuthIssuer == "" || c.AuthAudience == "" {
+		return errors.New("a key set may also sign the tokens of other applications and tenants: set both --auth-issuer and --auth-audience")
+	}
+	u, _ := url.Parse(c.AuthJWKS) // checkURL has parsed it
 	name := strings.ToLower(strings.TrimSuffix(u.Hostname(), ".") + path.Clean("/"+u.Path))
-	if sharedIssuerKeySet.MatchString(name) || c.AuthIssuer == "" && sharedKeySet.MatchString(name) {
-		return errors.New("auth-jwks: this key set also signs the tokens of the provider's other customers: set --auth-issuer and --auth-audience, without --auth-audience-claim")
+	if len(c.AuthAudienceClaim) > 0 && sharedIssuerKeySet.MatchString(name) {
+		return errors.New("the provider's other customers have the same issuer, and may control other claims than aud: remove --auth-audience-claim")
 	}
 	return nil
 }

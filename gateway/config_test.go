@@ -92,7 +92,10 @@ func TestCheck(t *testing.T) {
 		{"TURN on loopback", func(c *gateway.Config) { c.HTTP, c.Open, c.TURN = "0.0.0.0:80", true, "127.0.0.1:3478" }, "turn: 127.0.0.1:3478 cannot be reached"},
 		{"TURN over TLS without a certificate", func(c *gateway.Config) { c.TURNTLS = ":5349" }, "turn-tls: there is no certificate: set --acme-domains, or --tls-cert"},
 		{"relay ports", func(c *gateway.Config) { c.TURNPorts = "60000-50000" }, `turn-relay-ports: "60000-50000" is not a range`},
-		{"public with JWKS", func(c *gateway.Config) { c.HTTP, c.AuthJWKS = "0.0.0.0:8080", "https://example.com/keys" }, ""},
+		{"public with JWKS", func(c *gateway.Config) {
+			c.HTTP, c.AuthJWKS = "0.0.0.0:8080", "https://example.com/keys"
+			c.AuthIssuer, c.AuthAudience = "https://example.com", "sluice"
+		}, ""},
 		{"public with an auth webhook", func(c *gateway.Config) {
 			c.HTTP, c.AuthWebhook, c.AuthWebhookSecretFile = "0.0.0.0:8080", "https://example.com/ask", "secrets"
 		}, ""},

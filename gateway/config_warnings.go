@@ -20,7 +20,7 @@ func warnOfExposure(cfg *Config, log *slog.Logger) {
 	if host, _, err := splitAddress(cfg.Admin); err == nil && !httpx.IsLoopback(host) {
 		log.Warn("the admin listener can be reached from other machines and has no authentication: it exposes metrics and profiles", "addr", cfg.Admin)
 	}
-	logWarnings(log, slices.Concat(cfg.keySetWarnings(), cfg.writableFileWarnings()))
+	logWarnings(log, cfg.writableFileWarnings())
 }
 
 // warnOfMissingNetwork logs a warning if media listens on all interfaces, and none has an address yet.
@@ -35,17 +35,6 @@ func logWarnings(log *slog.Logger, warnings []doctor.Result) {
 	for _, w := range warnings {
 		log.Warn("unsafe configuration", "target", w.Target, "seen", w.Seen, "do", w.Remedy)
 	}
-}
-
-func (c *Config) keySetWarnings() []doctor.Result {
-	if c.AuthJWKS == "" || c.AuthIssuer != "" && c.AuthAudience != "" {
-		return nil
-	}
-	return []doctor.Result{{
-		Verdict: doctor.Warning, Target: "--auth-jwks",
-		Seen:   "tokens that this key set signs for another application or tenant may be accepted",
-		Remedy: "set both --auth-issuer and --auth-audience",
-	}}
 }
 
 // writableFileWarnings warns about world-writable files among those that control whom

@@ -167,13 +167,17 @@ func TestReloadNeverWeakensAuthentication(t *testing.T) {
 		t.Fatal(err)
 	}
 	type change = func(*gateway.Config)
+	useKeySet := func(c *gateway.Config) {
+		c.AuthKeyFile, c.AuthJWKS = "", "http://127.0.0.1:0/keys"
+		c.AuthIssuer, c.AuthAudience = "a", "b"
+	}
 	for name, tc := range map[string]struct {
 		before, after change
 		token         string
 	}{
 		"last source removed":   {func(*gateway.Config) {}, func(c *gateway.Config) { c.AuthKeyFile = "" }, "wrong-token"},
 		"removed with --open":   {func(c *gateway.Config) { c.Open = true }, func(c *gateway.Config) { c.AuthKeyFile = "" }, "wrong-token"},
-		"replaced by a key set": {func(*gateway.Config) {}, func(c *gateway.Config) { c.AuthKeyFile, c.AuthJWKS = "", "http://127.0.0.1:0/keys" }, "wrong-token"},
+		"replaced by a key set": {func(*gateway.Config) {}, useKeySet, "wrong-token"},
 		"issuer removed":        {func(c *gateway.Config) { c.AuthIssuer = "a" }, func(c *gateway.Config) { c.AuthIssuer = "" }, foreign},
 		"audience removed":      {func(c *gateway.Config) { c.AuthAudience = "a" }, func(c *gateway.Config) { c.AuthAudience = "" }, foreign},
 	} {

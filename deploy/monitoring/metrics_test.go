@@ -119,7 +119,7 @@ func collect(t *testing.T) catalog {
 		{"In a cluster", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1:0", 1 }},
 		{"With a certificate", func(c *gateway.Config) { c.TLSCert, c.TLSKey = certificate, certificate }},
 		{"With webhooks", withWebhook},
-		{"With a JSON Web Key Set", func(c *gateway.Config) { c.AuthJWKS = failing.URL }},
+		{"With a JSON Web Key Set", func(c *gateway.Config) { c.AuthJWKS, c.AuthIssuer, c.AuthAudience = failing.URL, "provider", "sluice" }},
 		{"With an auth webhook", func(c *gateway.Config) { c.AuthWebhook, c.AuthWebhookSecretFile = failing.URL, secrets }},
 		{"With an analytics store", func(c *gateway.Config) { c.AnalyticsStore = t.TempDir() }},
 		{"With Kafka", func(c *gateway.Config) { c.KafkaBrokers = []string{failing.Listener.Addr().String()} }},

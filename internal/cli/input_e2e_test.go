@@ -65,33 +65,28 @@ func TestOversizedFilesAreRejected(t *testing.T) {
 
 func TestRiskySettingsAreReported(t *testing.T) {
 	t.Parallel()
-	jwks := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(jwks.Close)
 	chmod := func(path string, mode os.FileMode) string {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
-	const open, unscoped, writable, readable = "no authentication is configured", "another application", "can write", "can read"
+	const open, writable, readable = "no authentication is configured", "can write", "can read"
 	for name, tc := range map[string]struct {
 		flags           []string
 		text            string
 		inLog, inDoctor bool
 	}{
-		"proxy and tokens":    {[]string{"--trusted-proxies", "127.0.0.0/8", "--auth-token-file", tokenFile(t)}, open, false, false},
-		"open on purpose":     {[]string{"--trusted-proxies", "127.0.0.0/8", "--open"}, open, false, true},
-		"loopback URL":        {[]string{"--node-url", "http://localhost"}, open, false, false},
-		"members by name":     {[]string{"--auth-token-file", tokenFile(t)}, "name is a password", false, true},
-		"members by token":    {[]string{"--auth-token-file", tokenFile(t), "--member-proof", "token"}, "name is a password", false, false},
-		"key set":             {[]string{"--auth-jwks", jwks.URL}, unscoped, true, true},
-		"key set with issuer": {[]string{"--auth-jwks", jwks.URL, "--auth-issuer", "a"}, unscoped, true, true},
-		"key set with both":   {[]string{"--auth-jwks", jwks.URL, "--auth-issuer", "a", "--auth-audience", "b"}, unscoped, false, false},
-		"writable tokens":     {[]string{"--auth-token-file", chmod(tokenFile(t), 0o666)}, writable, true, true},
-		"writable config":     {[]string{"--config", chmod(configFile(t, ""), 0o666)}, writable, true, true},
-		"readable secret":     {[]string{"--auth-key-file", chmod(keyFile(t, tokenSecret), 0o644)}, readable, false, true},
-		"readable config":     {[]string{"--config", chmod(configFile(t, ""), 0o644)}, readable, false, false},
-		"group reads tokens":  {[]string{"--auth-token-file", chmod(tokenFile(t), 0o640)}, readable, false, false},
+		"proxy and tokens":   {[]string{"--trusted-proxies", "127.0.0.0/8", "--auth-token-file", tokenFile(t)}, open, false, false},
+		"open on purpose":    {[]string{"--trusted-proxies", "127.0.0.0/8", "--open"}, open, false, true},
+		"loopback URL":       {[]string{"--node-url", "http://localhost"}, open, false, false},
+		"members by name":    {[]string{"--auth-token-file", tokenFile(t)}, "name is a password", false, true},
+		"members by token":   {[]string{"--auth-token-file", tokenFile(t), "--member-proof", "token"}, "name is a password", false, false},
+		"writable tokens":    {[]string{"--auth-token-file", chmod(tokenFile(t), 0o666)}, writable, true, true},
+		"writable config":    {[]string{"--config", chmod(configFile(t, ""), 0o666)}, writable, true, true},
+		"readable secret":    {[]string{"--auth-key-file", chmod(keyFile(t, tokenSecret), 0o644)}, readable, false, true},
+		"readable config":    {[]string{"--config", chmod(configFile(t, ""), 0o644)}, readable, false, false},
+		"group reads tokens": {[]string{"--auth-token-file", chmod(tokenFile(t), 0o640)}, readable, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,23 +69,24 @@ func TestConfigStructureLimits(t *testing.T) {
 }
 
 // "config check" only inspects the URL and fetches nothing.
-func TestSharedKeySetsMustBeScoped(t *testing.T) {
+func TestKeySetsMustBeScoped(t *testing.T) {
 	t.Parallel()
 	const (
-		firebase = "https://www.googleapis.com/service_accounts/v1/jwk/securetoken@system.gserviceaccount.com"
-		google   = "https://www.googleapis.com/oauth2/v3/certs"
+		own    = "https://idp.example/keys"
+		google = "https://www.googleapis.com/oauth2/v3/certs"
+		both   = "\nauth-issuer: a\nauth-audience: b"
+		mapped = both + "\nauth-audience-claim: nonce"
 	)
 	for settings, refused := range map[string]bool{
-		firebase:                                 true,
-		strings.Replace(firebase, "@", "%40", 1): true,
-		firebase + "\nauth-issuer: a":            false,
-		firebase + "\nauth-audience: a":          false,
-		google + "\nauth-issuer: a":              true,
-		google + "\nauth-audience: a":            false,
+		own:                        true,
+		own + "\nauth-issuer: a":   true,
+		own + "\nauth-audience: a": true,
+		own + both:                 false,
+		own + mapped:               false,
+		google + both:              false,
+		google + mapped:            true,
 
-		"https://LOGIN.microsoftonline.com.:443/tenant/discovery/v2.0/keys":                true,
-		"https://www.googleapis.com/service_accounts/v1/jwk/own@a.iam.gserviceaccount.com": false,
-		"https://idp.example/keys": false,
+		"https://APPLEID.apple.com.:443/auth/keys" + mapped: true,
 	} {
 		err := run(t.Context(), []string{"config", "check", configFile(t, "auth-jwks: "+settings+"\n")}, io.Discard, io.Discard)
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "--auth-audience") {

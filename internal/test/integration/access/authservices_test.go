@@ -67,6 +67,9 @@ func (s *keyServer) sign(t *testing.T, claims jwt.MapClaims) string {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if _, ok := claims["iss"]; !ok {
+		claims["iss"] = keyIssuer
+	}
 	token := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims)
 	token.Header["kid"] = s.kid
 	text, err := token.SignedString(s.private)
@@ -76,11 +79,16 @@ func (s *keyServer) sign(t *testing.T, claims jwt.MapClaims) string {
 	return text
 }
 
+// keyIssuer is the iss of the tokens that a keyServer signs.
+const keyIssuer = "https://idp.example/"
+
 // TestJWKS checks that a node verifies JWTs with keys from a URL.
 func TestJWKS(t *testing.T) {
 	t.Parallel()
 	keys := newKeyServer(t)
-	n := fixture.Start(t, func(c *gateway.Config) { c.AuthJWKS, c.AuthAudience = keys.URL+"/keys", "sluice" })
+	n := fixture.Start(t, func(c *gateway.Config) {
+		c.AuthJWKS, c.AuthIssuer, c.AuthAudience = keys.URL+"/keys", keyIssuer, "sluice"
+	})
 	status := func(token string) fixture.Response { return n.Do(t, "GET", "/v1/rooms", fixture.BearerOf(token), "") }
 	good := keys.sign(t, fixture.ClaimsFor("admin", "aud", "sluice"))
 	if resp := status(good); resp.StatusCode != http.StatusOK {
@@ -88,6 +96,7 @@ func TestJWKS(t *testing.T) {
 	}
 	for name, token := range map[string]string{
 		"another audience":  keys.sign(t, fixture.ClaimsFor("admin", "aud", "another-app")),
+		"another issuer":    keys.sign(t, fixture.ClaimsFor("admin", "aud", "sluice", "iss", "https://other.example/")),
 		"no audience":       keys.sign(t, fixture.ClaimsFor("admin")),
 		"a shared secret":   fixture.Sign(t, fixture.ClaimsFor("admin", "aud", "sluice")),
 		"another signature": good[:len(good)-8] + "AAAAAAAA",

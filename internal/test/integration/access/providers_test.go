@@ -19,7 +19,8 @@ func TestProviderTokens(t *testing.T) {
 	t.Parallel()
 	keys := newKeyServer(t)
 	n := fixture.Start(t, func(c *gateway.Config) {
-		c.AuthJWKS, c.AuthAudience, c.AuthAudienceClaim = keys.URL, "app", []string{"client_id"}
+		c.AuthJWKS, c.AuthIssuer = keys.URL, keyIssuer
+		c.AuthAudience, c.AuthAudienceClaim = "app", []string{"client_id"}
 		c.AuthGrantsClaim, c.AuthRoomsClaim, c.AuthDefaultRooms = []string{"scope=sluice/", " realm_access.roles"}, []string{"custom:rooms"}, []string{"demo"}
 	})
 	token := func(changes ...any) string {
@@ -87,11 +88,6 @@ func TestJWTSettingsAreChecked(t *testing.T) {
 		"set auth-audience to":            func(c *gateway.Config) { c.AuthAudienceClaim = []string{"azp"} },
 		"require auth-key-file":           func(c *gateway.Config) { c.AuthKeyFile, c.AuthGrantsClaim = "", []string{"roles"} },
 		"auth-max-lifetime":               func(c *gateway.Config) { c.AuthMaxLifetime = -time.Hour },
-		// Every Firebase project can put any value into a custom claim. Check opens no connection.
-		"other customers": func(c *gateway.Config) {
-			c.AuthJWKS = "https://www.googleapis.com/service_accounts/v1/jwk/securetoken@system.gserviceaccount.com"
-			c.AuthAudience, c.AuthAudienceClaim = "app", []string{"client_id"}
-		},
 	} {
 		cfg := fixture.LoopbackConfig(t)
 		cfg.AuthKeyFile = "key"
