@@ -15,8 +15,8 @@ import (
 func TestChartDerivesSettings(t *testing.T) {
 	const webhook = "config.webhook-url=https://example.org/hook,secrets.files.webhook-secret-file=hook"
 	for values, want := range map[string]map[string]any{
-		"open=false":               {"member-proof": "token", "record-min-free": "256MiB", "bootstrap-expect": 3, "shutdown-delay": "5s"},
-		"open=true":                {"member-proof": nil, "auth-token-file": nil},
+		"open=false":               {"record-min-free": "256MiB", "bootstrap-expect": 3, "shutdown-delay": "5s"},
+		"open=true":                {"auth-token-file": nil},
 		"config.member-proof=name": {"member-proof": "name"},
 
 		"replicas=1":                   {"bootstrap-expect": 1},

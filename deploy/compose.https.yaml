@@ -32,8 +32,6 @@ services:
       # Not published: only containers on this network reach it.
       SLUICE_ADMIN: ":9090"
       SLUICE_AUTH_TOKEN_FILE: /tokens
-      # A member's name alone does not open a room.
-      SLUICE_MEMBER_PROOF: ${SLUICE_MEMBER_PROOF:-token}
       # A variable of this file, which is not a setting of the node.
       SLUICE_TOKENS: ""
     # ICE candidates carry the node's own port, so it is published unchanged.

@@ -11,8 +11,6 @@ x-node: &node
   # Only the service ca builds the image, because concurrent builds of one tag can collide.
   image: sluice
   pull_policy: never
-  # With tokens, a member's name alone does not open a room.
-  command: serve ${SLUICE_TOKENS:+--member-proof=${SLUICE_MEMBER_PROOF:-token}}
   restart: unless-stopped
   depends_on:
     ca:

@@ -196,9 +196,6 @@ func TestComposeIsPrivate(t *testing.T) {
 			if got, want := file != "", tokens != ""; got != want {
 				t.Errorf("%v: %s authenticates: got %t, want %t", variables, node, got, want)
 			}
-			if command := serviceWords(o, node, "command"); slices.Equal(command, []string{"serve", "--member-proof=token"}) != (tokens != "") {
-				t.Errorf("%v: %s runs %q, want --member-proof=token exactly when there are tokens", variables, node, command)
-			}
 			if target := o.at("services." + node + ".configs[0].target"); file != "" && target != file {
 				t.Errorf("%v: %s reads %s, but the tokens are in %v", variables, node, file, target)
 			}

@@ -56,7 +56,7 @@ type Config struct {
 
 	PublicRooms             []string `name:"public-rooms" group:"Access" placeholder:"PATTERN,..." help:"Rooms that can be played without a token: names, prefix*, or * for all. Publishing, chat, events, lists and recordings still require a token."`
 	PublicViewersPerAddress int      `name:"public-viewers-per-address" group:"Access" default:"200" placeholder:"N" help:"Maximum number of anonymous viewers of public rooms per IP address (IPv6: per /64) on this node. Loopback is exempt; behind a proxy, set --trusted-proxies. 0: no limit."`
-	MemberProof             string   `name:"member-proof" group:"Access" default:"name" enum:"name,token" placeholder:"PROOF" help:"How members join rooms that do not set member_proof. token: with a token for their identity. name: the identity alone is enough, so each member name is a password."`
+	MemberProof             string   `name:"member-proof" group:"Access" default:"token" enum:"name,token" placeholder:"PROOF" help:"How members join rooms that do not set member_proof. token: with a token for their identity. name: the identity alone is enough, so each member name is a password."`
 	CORSOrigins             []string `name:"cors-origins" group:"Access" placeholder:"ORIGIN,..." help:"Origins allowed to use the control API of a node without authentication, besides the node's own origin and loopback; * for all."`
 
 	SessionRequireAuth bool `name:"session-require-auth" group:"Authentication" default:"false" help:"Require a token on session URLs too. By default the URL is sufficient, because several encoders send DELETE without a token. An invalid token is always rejected."`

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/internal/base/hlsjs"
-	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/session"
@@ -25,7 +24,7 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 	n := doctor.Node{
 		Refused: c.startupErrors(), URL: c.URL, Cert: c.TLSCert, Key: c.TLSKey, Data: c.Data,
 		Asks: c.authenticates(), Dated: c.AuthKeyFile != "" || c.AuthJWKS != "" || c.isClustered(), Buffer: session.SocketBuffer,
-		Proxied: c.isProxied(), MembersByName: c.MemberProof != access.ProofToken,
+		Proxied:        c.isProxied(),
 		AccessWarnings: slices.Concat(c.writableFileWarnings(), c.readableFileWarnings()),
 		FFmpeg:         c.examineFFmpeg,
 		Kafka:          c.examineKafka,

@@ -64,3 +64,13 @@ func TestOpenNodeRefusesOtherSites(t *testing.T) {
 	fixture.WantStatus(t, n, http.StatusOK, "/v1/rooms/show", "Origin", "https://dashboard.example")
 	fixture.WantStatus(t, n, http.StatusOK, "/v1/rooms/show", "Origin", "http://studio.lan:8080", "Host", "studio.lan:8080")
 }
+
+func TestMemberNameIsNoPassword(t *testing.T) {
+	t.Parallel()
+	n := fixture.Start(t, fixture.WithTokens(t))
+	n.CreateRoom(t, "all-admin-key", `{"name":"board","members":["ann"]}`)
+	a := n.Do(t, "POST", "/v1/rooms/board/join", fixture.AsJSON, `{"identity":"ann"}`)
+	if a.StatusCode != http.StatusForbidden || !strings.Contains(a.Body, "member_proof") {
+		t.Errorf("got %d %s, want a 403 that names member_proof", a.StatusCode, a.Body)
+	}
+}

@@ -26,8 +26,6 @@ type Node struct {
 	Data  string // data directory
 	// Asks is whether clients need a token.
 	Asks bool
-	// MembersByName is whether, by default, a member joins a room by name alone.
-	MembersByName bool
 	// Proxied is whether remote clients reach the node even if it listens on loopback.
 	Proxied bool
 	// AccessWarnings are unsafe settings that the node starts with anyway.
@@ -76,7 +74,6 @@ var checks = []check{
 	{"port", false, checkPorts},
 	{"access", false, checkAccess},
 	{"access", false, func(_ context.Context, n *Node) []Result { return n.AccessWarnings }},
-	{"members", false, checkMemberProof},
 	{"certificate", true, checkCertificate},
 	{"address", false, checkAddresses},
 	{"turn", false, checkICEServers},

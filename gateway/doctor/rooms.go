@@ -24,15 +24,6 @@ type roomPage struct {
 	Next string
 }
 
-// checkMemberProof cannot see whether any room has members, so it gives no verdict.
-func checkMemberProof(_ context.Context, n *Node) []Result {
-	if !n.Asks || !n.MembersByName {
-		return nil
-	}
-	return []Result{unjudged("--member-proof token; sluice doctor URL with an admin token lists the affected rooms",
-		"with --member-proof name, each member name is a password in rooms that have members")}
-}
-
 // roomWarnings returns the warnings that the server gives for its rooms, and
 // nothing if the token may not list rooms or the server has no such list.
 func (v *remoteCheck) roomWarnings(ctx context.Context) []Result {

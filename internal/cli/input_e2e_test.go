@@ -80,8 +80,6 @@ func TestRiskySettingsAreReported(t *testing.T) {
 		"proxy and tokens":   {[]string{"--trusted-proxies", "127.0.0.0/8", "--auth-token-file", tokenFile(t)}, open, false, false},
 		"open on purpose":    {[]string{"--trusted-proxies", "127.0.0.0/8", "--open"}, open, false, true},
 		"loopback URL":       {[]string{"--node-url", "http://localhost"}, open, false, false},
-		"members by name":    {[]string{"--auth-token-file", tokenFile(t)}, "name is a password", false, true},
-		"members by token":   {[]string{"--auth-token-file", tokenFile(t), "--member-proof", "token"}, "name is a password", false, false},
 		"writable tokens":    {[]string{"--auth-token-file", chmod(tokenFile(t), 0o666)}, writable, true, true},
 		"writable config":    {[]string{"--config", chmod(configFile(t, ""), 0o666)}, writable, true, true},
 		"readable secret":    {[]string{"--auth-key-file", chmod(keyFile(t, tokenSecret), 0o644)}, readable, false, true},

@@ -120,7 +120,6 @@ open: false
 #   record-keep: 720h
 #   log-level: debug
 # The chart sets the node's name, addresses and data directory. It ignores such keys here, with a warning.
-# Unless open is true, the chart's default for member-proof is token.
 config: {}
 
 # Each node stores its identity, the room registry, undelivered webhooks and, by default, its recordings. Recordings

@@ -50,7 +50,7 @@ var types = []Type{
 	{"room-locked", http.StatusForbidden, "The room is locked.", "Ask a moderator to unlock it. Current participants are not affected.", 0},
 	{"not-admitted", http.StatusForbidden, "The room has a waiting room.", "POST to the room's join, wait until a moderator admits you, and send the token that you get. An encoder needs a static key with publish and without subscribe.", 0},
 	{"admission-denied", http.StatusForbidden, "A moderator did not admit you.", "Ask the host of the call before you join again.", 0},
-	{"join-refused", http.StatusForbidden, "You cannot join this room.", "Check the room name and the password, or ask for a new invitation. A room that does not exist gives the same response.", 0},
+	{"join-refused", http.StatusForbidden, "You cannot join this room.", "Check the room name and the password, or ask for a new invitation. A member needs a token, unless the room has member_proof: name. A room that does not exist gives the same response.", 0},
 	{"alias-without-room", http.StatusUnprocessableEntity, "The bearer token does not name a room.", "On /api/whip and /api/whep the bearer token is the room name: 1 to 64 of A-Z a-z 0-9 . _ -. With authentication it is a token for exactly one room.", 0},
 
 	// Limits.

@@ -155,6 +155,7 @@ func nodeConfig(t *testing.T, dir string) gateway.Config {
 	cfg.Data, cfg.RecordMinFree, cfg.RecordFFmpeg = filepath.Join(dir, "data"), 0, "off"
 	cfg.AuthTokenFile, cfg.AuthKeyFile = filepath.Join(dir, "keys"), filepath.Join(dir, "jwt-secret")
 	cfg.SecretKeyFile = secretKeyFile(dir)
+	cfg.MemberProof = "name" // the default until 0.6.0, on which the pinned requests rely
 	return cfg
 }
 

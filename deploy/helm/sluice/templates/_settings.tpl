@@ -96,9 +96,6 @@ a pod that restarts during an upgrade reads the new file, but keeps its old imag
 - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
 - {name: K8S_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
 - {name: SLUICE_CONFIG, value: "/etc/sluice/config/{{ ternary "sluice" "$(K8S_NODE)" (empty .Values.media.addresses) }}.yaml"}
-{{- if not (or .Values.open (hasKey (.Values.config | default dict) "member-proof")) }}
-- {name: SLUICE_MEMBER_PROOF, value: token}
-{{- end }}
 {{- /* The node's defaults for analytics could fill a small volume, which also holds the registry. */}}
 {{- $own := .Values.config | default dict }}
 {{- $mebibytes := div (include "sluice.bytes" (include "sluice.claims" . | fromYaml).data.size) 1048576 }}

@@ -138,7 +138,7 @@ func TestE2ERoomsSurviveKill(t *testing.T) {
 	data := t.TempDir()
 	n := harness.StartWithOperatorKey(t, data)
 	w := &roomWriters{t: t, requested: map[string]int{}, acked: map[string]int{}}
-	w.write(n.URL, "POST", "/v1/rooms", "changing", `{"name":"changing","password":"correct horse","members":["anna"]}`, 0)
+	w.write(n.URL, "POST", "/v1/rooms", "changing", `{"name":"changing","password":"correct horse","members":["anna"],"member_proof":"name"}`, 0)
 	const rounds = 5
 	unacked := 0
 	for round := range rounds {

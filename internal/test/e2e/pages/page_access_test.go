@@ -167,7 +167,7 @@ func TestE2EAdminGrants(t *testing.T) {
 	p.WaitText(".missing-grants", "Kick need “moderate”")
 	p.Until(`['.kick', '.audio', '.video'].every((s) => q(s).disabled && q(s).title.includes('moderate'))`)
 	p.Until(`['.watch', '.meet', '.recordings'].every((s) => q(s).ariaDisabled) && q('.recordings').title.includes('record')`)
-	p.Until(`(await fetch('/v1/rooms/show', {method: 'PATCH', body: '{"members":["ann"]}',
+	p.Until(`(await fetch('/v1/rooms/show', {method: 'PATCH', body: '{"members":["ann"],"member_proof":"name"}',
 		headers: {Authorization: 'Bearer admin-key', 'Content-Type': 'application/json'}})).ok`)
 	p.WaitText(".warnings", "member")
 	p.SaveScreenshot("admin-grants")

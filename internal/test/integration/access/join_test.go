@@ -21,8 +21,8 @@ import (
 func TestJoinRules(t *testing.T) {
 	t.Parallel()
 	const (
-		members = `{"name":"members","members":["anna"]}`
-		guests  = `{"name":"guests","members":["anna"],"password":"correct horse"}`
+		members = `{"name":"members","members":["anna"],"member_proof":"name"}`
+		guests  = `{"name":"guests","members":["anna"],"member_proof":"name","password":"correct horse"}`
 		plain   = `{"name":"plain"}`
 		demo    = `{"name":"demo"}`
 	)
@@ -90,7 +90,7 @@ func TestJoinRules(t *testing.T) {
 func TestJoinDoesNotRevealRooms(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, fixture.WithTokens(t))
-	n.CreateRoom(t, "all-admin-key", `{"name":"there","password":"correct horse","members":["anna"],"locked":true}`)
+	n.CreateRoom(t, "all-admin-key", `{"name":"there","password":"correct horse","members":["anna"],"member_proof":"name","locked":true}`)
 	type refusal struct {
 		status int
 		fixture.Problem
@@ -245,7 +245,7 @@ func TestDerivedTokenIsLimitedByParent(t *testing.T) {
 func TestRenewal(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, fixture.WithTokens(t))
-	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"]}`)
+	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"],"member_proof":"name"}`)
 	change := func(body string) {
 		t.Helper()
 		if a := n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders("all-admin-key"), body); a.StatusCode != http.StatusOK {
@@ -338,7 +338,7 @@ func TestEarlyTokenDoesNotBypassPassword(t *testing.T) {
 func TestLock(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, fixture.WithTokens(t))
-	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"]}`)
+	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"],"member_proof":"name"}`)
 	bob := n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
 	if a := n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders("moderate-key"), `{"locked":true}`); a.StatusCode != http.StatusOK || !fixture.Decode[fixture.RoomJSON](t, a).Locked {
 		t.Fatalf("lock: got %d %s", a.StatusCode, a.Body)

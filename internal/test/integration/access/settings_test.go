@@ -41,9 +41,10 @@ func TestAccessPublicRoomsSetting(t *testing.T) {
 
 func TestAccessMemberProofSetting(t *testing.T) {
 	t.Parallel()
-	b := fixture.StartRoom(t, func(c *gateway.Config) { c.MemberProof = "token" })
+	b := fixture.StartRoom(t, func(c *gateway.Config) { c.MemberProof = "name" })
+	b.Set(`{"member_proof":"token"}`)
 	b.RefuseJoin("join-refused", "", `{"identity":"chair"}`)
-	b.Set(`{"member_proof":"name"}`)
+	b.Set(`{"member_proof":null}`)
 	b.Join("", `{"identity":"chair"}`)
 }
 
