@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
@@ -47,8 +46,5 @@ func (g *Gateway) logStart() {
 	}
 	if _, err := g.ffmpeg.Path(); err != nil && g.cfg.missesFFmpeg() {
 		g.log.Warn(ffmpeg.Consequences, "do", ffmpeg.RemedyFor(err), "error", err) //nolint:sloglint // a constant that the doctors share
-	}
-	if source := g.cfg.hlsjsSource(); source != hlsjs.Embedded {
-		g.log.Info("hls.js is not embedded", "effect", hlsjs.Describe(source))
 	}
 }

@@ -75,8 +75,7 @@ func (c *Config) Check() error {
 		errs = append(errs, errors.New("hls-max-rooms: must not be negative"))
 	}
 	_, allowErr := c.dialAllow()
-	_, hlsjsErr := hlsjs.PolicySource(c.HLSJSURL)
-	errs = append(errs, allowErr, settingError("hlsjs-url", hlsjsErr))
+	errs = append(errs, allowErr, settingError("hlsjs-url", hlsjs.CheckURL(c.HLSJSURL)))
 	identity := c.identity()
 	return errors.Join(append(errs, c.checkAuth(), c.checkAccess(), c.checkCluster(), c.checkTURN(), identity.Check())...)
 }

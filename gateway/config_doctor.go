@@ -10,11 +10,9 @@ import (
 	"strconv"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/web"
 )
 
 // Examined describes a node with this configuration for package doctor. It reads the
@@ -28,7 +26,6 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		AccessWarnings: slices.Concat(c.writableFileWarnings(), c.readableFileWarnings()),
 		FFmpeg:         c.examineFFmpeg,
 		Kafka:          c.examineKafka,
-		HLSJS:          c.hlsjsSource(),
 		Orphans:        c.roomsWithOrphans(),
 	}
 	for _, w := range c.inputWarnings() {
@@ -77,9 +74,6 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 	}
 	return n
 }
-
-// hlsjsSource returns where the player page gets hls.js from.
-func (c *Config) hlsjsSource() string { return hlsjs.Source(web.EmbedsHLSJS(), c.HLSJSURL) }
 
 // listenPorts returns the ports that the node listens on. A port that several services
 // share is listed, and later opened, once for each.

@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"errors"
+	"log/slog"
 
 	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/web"
 )
 
@@ -26,13 +28,18 @@ func (c *Config) loadLogo() (logo []byte, err error) {
 	return logo, settingError("brand-logo", err)
 }
 
-func (c *Config) newPages() (*web.Pages, error) {
+func (c *Config) newPages(log *slog.Logger) (*web.Pages, error) {
 	logo, err := c.loadLogo()
 	if err != nil {
 		return nil, err
 	}
-	return web.New(web.Config{
-		FrameAncestors: c.FrameAncestors, HLSJSURL: c.HLSJSURL, Posters: true,
+	pages := web.Config{
+		FrameAncestors: c.FrameAncestors, Posters: true,
 		Brand: web.Brand{Name: c.BrandName, Logo: logo, Color: c.BrandColor},
-	})
+	}
+	if !hlsjs.IsOff(c.HLSJSURL) {
+		fetcher := &hlsjs.Fetcher{URL: c.HLSJSURL, Integrity: hlsjs.Integrity, Transport: c.Env.Transport(), Log: log}
+		pages.FetchHLSJS = fetcher.Get
+	}
+	return web.New(pages)
 }

@@ -40,7 +40,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	g.pages, err = cfg.newPages()
+	g.pages, err = cfg.newPages(g.log)
 	if err != nil {
 		return err
 	}

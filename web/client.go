@@ -2,7 +2,6 @@ package web
 
 import (
 	_ "embed"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"path"
@@ -10,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 )
 
 //go:embed types/sluice.d.ts
@@ -64,7 +61,6 @@ func entryModule(files map[string]file, name, version, hlsjsSource string) []byt
 			}
 		}
 	}
-	library, _ := json.Marshal(map[string]string{"hlsjs": hlsjsSource, "integrity": hlsjs.Integrity}) // strings always encode
-	fmt.Fprintf(&b, "Object.assign(served, { server: new URL('../..', import.meta.url).href }, %s);\n", library)
+	fmt.Fprintf(&b, "Object.assign(served, { server: new URL('../..', import.meta.url).href, hlsjs: '%s' });\n", hlsjsSource)
 	return []byte(b.String())
 }

@@ -41,12 +41,12 @@ func TestClientEntries(t *testing.T) {
 }
 
 func TestClientFiles(t *testing.T) {
-	pages, err := web.NewForBuild(web.Config{HLSJSURL: `https://example.org/hls.js?"`}, false)
+	pages, err := web.NewForBuild(web.Config{}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"player.js":   `"hlsjs":"https://example.org/hls.js?\""`,
+		"player.js":   "hlsjs: 'off'",
 		"sluice.d.ts": "export class Player ",
 		"session.js":  "404",
 	} {

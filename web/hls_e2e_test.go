@@ -5,6 +5,7 @@ package web_test
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/web"
 )
 
@@ -23,7 +25,7 @@ const (
 	statsText        = `document.querySelector('#stats').innerText`
 )
 
-// serveCDN serves the npm package of hls.js, and faulty copies, on an origin of its own.
+// serveCDN serves the npm package of hls.js, and faulty copies, as the host from which the node fetches it.
 // /late/ fails until repaired is set.
 func serveCDN(t *testing.T, repaired *atomic.Bool) string {
 	t.Helper()
@@ -33,11 +35,9 @@ func serveCDN(t *testing.T, repaired *atomic.Bool) string {
 		t.Fatalf("the package of hls.js is missing (run scripts/deps): %v", err)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Access-Control-Allow-Origin", "*")
-		w.Header().Set("Content-Type", "text/javascript")
 		switch {
 		case r.URL.Path == "/altered/hls.min.js":
-			_, _ = io.WriteString(w, "window.altered = true;"+string(library)) // the browser may have disconnected
+			_, _ = io.WriteString(w, "window.altered = true;"+string(library)) // the node may have disconnected
 		case r.URL.Path == "/silent/hls.min.js":
 			<-r.Context().Done()
 		case r.URL.Path == "/late/hls.min.js" && repaired.Load():
@@ -54,14 +54,17 @@ func serveCDN(t *testing.T, repaired *atomic.Bool) string {
 // whose variant never arrives. Only the room "garden" can be played.
 func serveHLSPlayer(t *testing.T, setting string) string {
 	t.Helper()
-	pages, err := web.NewForBuild(web.Config{HLSJSURL: setting}, false)
+	var cfg web.Config
+	if !hlsjs.IsOff(setting) {
+		cfg.FetchHLSJS = (&hlsjs.Fetcher{URL: setting, Integrity: hlsjs.Integrity, Log: slog.New(slog.DiscardHandler)}).Get
+	}
+	pages, err := web.NewForBuild(cfg, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	routes := http.NewServeMux()
 	routes.Handle("/embed/", pages.Embed)
 	routes.Handle("/assets/", pages.Assets)
-	routes.Handle("/assets/{version}/hls.min.js", http.NotFoundHandler())
 	routes.Handle("/client/v1/", pages.Client)
 	routes.HandleFunc("/v1/rooms/{room}/info", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{}`)) })
 	routes.HandleFunc("/hls/garden/index.m3u8", func(w http.ResponseWriter, _ *http.Request) {
@@ -90,10 +93,10 @@ func (p *tab) untilContains(text, want string) {
 	p.until(text + `.includes(` + jsString(want) + `)`)
 }
 
-func TestPlayerLoadsHLSJSFromURL(t *testing.T) {
+func TestPlayerLoadsFetchedHLSJS(t *testing.T) {
 	var repaired atomic.Bool
 	cdn := serveCDN(t, &repaired)
-	failed := "hls.js could not be loaded from " + strings.TrimPrefix(cdn, "http://")
+	const failed = "hls.js could not be loaded"
 	browser := newBrowser(t)
 	open := func(t *testing.T, setting, query, prelude string, allowed ...string) *tab {
 		t.Helper()
@@ -107,7 +110,7 @@ func TestPlayerLoadsHLSJSFromURL(t *testing.T) {
 		})
 	}
 	t.Run("altered", func(t *testing.T) {
-		p := open(t, cdn+"/altered/hls.min.js", "&mode=hls", withNativeHLS, "integrity")
+		p := open(t, cdn+"/altered/hls.min.js", "&mode=hls", withNativeHLS, "404")
 		p.until(playsNatively)
 		p.untilContains(statsText, failed)
 		if eval[bool](p, "window.altered === true") {
@@ -116,7 +119,7 @@ func TestPlayerLoadsHLSJSFromURL(t *testing.T) {
 	})
 	t.Run("silent", func(t *testing.T) {
 		const fastTimers = `, ((real) => { window.setTimeout = (f, ms, arg) => real(f, ms === 5000 ? 0 : ms, arg); })(setTimeout)`
-		p := open(t, cdn+"/silent/hls.min.js", "&mode=hls", withNativeHLS+fastTimers)
+		p := open(t, cdn+"/silent/hls.min.js", "&mode=hls", withNativeHLS+fastTimers, "404")
 		p.until(playsNatively)
 		p.untilContains(statsText, failed)
 	})

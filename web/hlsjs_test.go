@@ -1,53 +1,51 @@
 package web_test
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/web"
 )
 
-// Only the player of a build without hls.js may load a script from elsewhere, and only that file.
-func TestPolicyAllowsOnlyHLSJS(t *testing.T) {
-	const file = "https://static.example.org/assets/hls.min.js"
-	for _, tt := range []struct {
-		embedded                 bool
-		setting, source, allowed string
-	}{
-		{true, file, hlsjs.Embedded, ""},
-		{true, "off", hlsjs.Embedded, ""},
-		{false, "", hlsjs.Off, ""},
-		{false, "off", hlsjs.Off, ""},
-		{false, file + "?v=1", file + "?v=1", " " + file},
-	} {
-		pages, err := web.NewForBuild(web.Config{HLSJSURL: tt.setting}, tt.embedded)
+func TestPlayerNamesSourceOfHLSJS(t *testing.T) {
+	fetch := func(context.Context) ([]byte, error) {
+		t.Error("hls.js was fetched, although no player has asked for it")
+		return nil, nil
+	}
+	for source, cfg := range map[string]web.Config{"embedded": {FetchHLSJS: fetch}, "fetched": {FetchHLSJS: fetch}, "off": {}} {
+		pages, err := web.NewForBuild(cfg, source == "embedded")
 		if err != nil {
 			t.Fatal(err)
 		}
-		handlers := pagesOf(pages)
-		handlers["/embed/room"], handlers["/play/room/"] = pages.Embed, pages.Play
-		for target, page := range handlers {
-			source, allowed := tt.source, tt.allowed
-			if page != pages.Play && page != pages.Embed {
-				source, allowed = "", ""
-			}
+		for target, page := range map[string]http.Handler{"/play/room": pages.Play, "/play/room/": pages.Play, "/embed/room": pages.Embed} {
 			response := get(t, page, http.MethodGet, target)
-			policy := response.Header.Get("Content-Security-Policy")
-			if before, after, found := strings.Cut(policy, "script-src 'self'"+allowed+";"); !found || strings.Contains(before+after, "http") {
-				t.Errorf("%+v, %s: got the policy %s, want only 'self'%s", tt, target, policy, allowed)
+			if policy := response.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "script-src 'self';") {
+				t.Errorf("%s, %s: got the policy %s, want scripts only from the node", source, target, policy)
 			}
-			if got := hlsjs.SourceOfPage([]byte(bodyOf(t, response))); got != source {
-				t.Errorf("%+v, %s: got the source %q, want %q", tt, target, got, source)
+			if want := `<meta name="hlsjs" content="` + source + `">`; !strings.Contains(bodyOf(t, response), want) {
+				t.Errorf("%s lacks %s", target, want)
 			}
 		}
 	}
 }
 
-func TestNewRejectsInvalidHLSJSURL(t *testing.T) {
-	if _, err := web.New(web.Config{HLSJSURL: "https://example.org/"}); err == nil {
-		t.Error("a folder was accepted, want an error")
+func TestAssetsIncludeFetchedHLSJS(t *testing.T) {
+	const library, target = "export default 1;", "/assets/some-version/hls.min.js"
+	fetchErr := errors.New("unreachable")
+	pages, err := web.NewForBuild(web.Config{FetchHLSJS: func(context.Context) ([]byte, error) { return []byte(library), fetchErr }}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := get(t, pages.Assets, http.MethodGet, target).StatusCode; got != http.StatusNotFound {
+		t.Errorf("after a failure: got %d, want 404", got)
+	}
+	fetchErr = nil
+	response := get(t, pages.Assets, http.MethodGet, target)
+	if body, mediaType := bodyOf(t, response), response.Header.Get("Content-Type"); body != library || !strings.HasPrefix(mediaType, "text/javascript") {
+		t.Errorf("got %q as %s, want the library as a script", body, mediaType)
 	}
 }
 

@@ -18,19 +18,19 @@ const (
 const mediaPolicy = "media-src 'self' blob: mediastream:"
 
 // pageHeader returns the header of every page but the embedded player.
-func pageHeader(cfg Config, script string) http.Header {
+func pageHeader(cfg Config) http.Header {
 	if len(cfg.FrameAncestors) > 0 {
-		return policyHeader(cfg, script, "(self)", "frame-ancestors "+strings.Join(cfg.FrameAncestors, " "))
+		return policyHeader(cfg, "(self)", "frame-ancestors "+strings.Join(cfg.FrameAncestors, " "))
 	}
-	h := policyHeader(cfg, script, "(self)", "frame-ancestors 'none'")
+	h := policyHeader(cfg, "(self)", "frame-ancestors 'none'")
 	h.Set("X-Frame-Options", "DENY") // for browsers without frame-ancestors
 	return h
 }
 
 // embedHeader returns the header of the embedded player, which may not capture. It omits
 // frame-ancestors because "*" would exclude local files and apps with their own URL scheme.
-func embedHeader(cfg Config, script string) http.Header {
-	return policyHeader(cfg, script, "()")
+func embedHeader(cfg Config) http.Header {
+	return policyHeader(cfg, "()")
 }
 
 // allowingCaptions changes the header of a player, whose hls.js creates a caption track from a data URL.
@@ -41,16 +41,15 @@ func allowingCaptions(h http.Header) http.Header {
 }
 
 // policyHeader returns a page header with the given allowlist for capture devices and additional
-// Content-Security-Policy directives. The policy allows no inline or third-party script or style,
-// except for the source expression script, which may be empty.
-func policyHeader(cfg Config, script, capture string, directives ...string) http.Header {
+// Content-Security-Policy directives. The policy allows no inline or third-party script or style.
+func policyHeader(cfg Config, capture string, directives ...string) http.Header {
 	images := "img-src 'self' data:"
 	if cfg.Posters {
 		images += " https: http:"
 	}
 	policy := []string{
 		"default-src 'none'",
-		strings.TrimSpace("script-src 'self' " + script),
+		"script-src 'self'",
 		"style-src 'self'",
 		"connect-src " + strings.Join(append([]string{"'self'"}, cfg.ConnectOrigins...), " "),
 		images,
@@ -92,6 +91,7 @@ func (p *pageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type assetHandler struct {
 	files   map[string]file
 	version string
+	hlsjs   *fetchedHandler // nil unless the node fetches hls.js
 }
 
 // ServeHTTP serves /assets/PATH and /assets/VERSION/PATH. It accepts any version,
@@ -102,6 +102,10 @@ func (a *assetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	_, rest, _ := strings.Cut(r.URL.Path, "/assets/")
 	version, name, _ := strings.Cut(rest, "/")
+	if a.hlsjs != nil && (name == hlsjsFile || rest == hlsjsFile) {
+		a.hlsjs.ServeHTTP(w, r)
+		return
+	}
 	if _, unversioned := a.files[rest]; unversioned {
 		version, name = "", rest
 	}

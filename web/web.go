@@ -2,7 +2,7 @@
 // publisher, calls, recordings and administration. They are plain ES modules and style
 // sheets, embedded as written, with no build step. The only third-party code is hls.js,
 // which is embedded if scripts/hlsjs has put it into third_party before the build.
-// Otherwise the player loads it from Config.HLSJSURL.
+// Otherwise it comes from Config.FetchHLSJS. Either way, browsers load it from the node.
 //
 // In assets, each page has a folder, and shared holds what several pages use. The folder
 // client holds the player, the publisher and the room logic, and imports nothing from
@@ -13,12 +13,13 @@
 // hls.js, and it adds a version to the asset paths, so that browsers can cache
 // assets indefinitely without mixing the scripts of two releases.
 //
-// The package starts no goroutines, and everything is immutable after New.
+// The package starts no goroutines, and the pages are immutable after New.
 package web
 
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
@@ -31,7 +32,6 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
-	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 )
 
 //go:embed assets third_party
@@ -45,18 +45,12 @@ type Config struct {
 	// ConnectOrigins are the other origins that the pages may send requests to, such as
 	// the public URLs of the nodes that a cluster redirects sessions to.
 	ConnectOrigins []string
-	// HLSJSURL is where the player loads the pinned hls.js from unless [EmbedsHLSJS]. With
-	// "" or "off", it then uses only the browser's own HLS.
-	HLSJSURL string
+	// FetchHLSJS returns the same copy of hls.js whenever it succeeds. It is called when a player needs that
+	// file, unless [EmbedsHLSJS]. If it is nil, the player of such a build uses only the browser's own HLS.
+	FetchHLSJS func(context.Context) ([]byte, error)
 	// Posters lets the index and the player load images from any origin.
 	Posters bool
 	Brand   Brand
-}
-
-// EmbedsHLSJS reports whether this build contains hls.js.
-func EmbedsHLSJS() bool {
-	_, err := fs.Stat(assets, "third_party/hls.min.js")
-	return err == nil
 }
 
 // Pages holds the handlers. They serve GET and HEAD, and respond to other methods with
@@ -85,7 +79,7 @@ type Pages struct {
 	Client http.Handler
 }
 
-// New prepares the pages. It returns an error if an origin or URL in cfg does not fit into
+// New prepares the pages. It returns an error if an origin in cfg does not fit into
 // a Content-Security-Policy, if the brand is invalid, or if an embedded file cannot be read.
 func New(cfg Config) (*Pages, error) { return newPages(cfg, EmbedsHLSJS()) }
 
@@ -94,13 +88,6 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		if origin == "" || strings.ContainsAny(origin, " ;,\r\n\t") {
 			return nil, fmt.Errorf("web: not an origin: %q", origin)
 		}
-	}
-	script, err := hlsjs.PolicySource(cfg.HLSJSURL)
-	if err != nil {
-		return nil, fmt.Errorf("web: HLSJSURL: %w", err)
-	}
-	if embedsHLSJS {
-		script = ""
 	}
 	edits, err := cfg.Brand.edits()
 	if err != nil {
@@ -114,9 +101,10 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		return nil, err
 	}
 	files, version := branded.files, branded.version
-	header := pageHeader(Config{FrameAncestors: cfg.FrameAncestors, ConnectOrigins: cfg.ConnectOrigins}, "")
-	meta := hlsjs.Meta(hlsjs.Source(embedsHLSJS, cfg.HLSJSURL))
-	// The name and the source are inserted last, because they may contain "assets/".
+	header := pageHeader(Config{FrameAncestors: cfg.FrameAncestors, ConnectOrigins: cfg.ConnectOrigins})
+	hlsjsSource, fetched := sourceOfHLSJS(embedsHLSJS, cfg.FetchHLSJS)
+	meta := `<meta name="hlsjs" content="` + hlsjsSource + `">`
+	// The name is inserted last, because it may contain "assets/".
 	finish := func(page []byte) []byte {
 		return bytes.Replace(cfg.Brand.withName(versioned(page, version)), []byte(`<meta name="hlsjs">`), []byte(meta), 1)
 	}
@@ -130,21 +118,21 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 	}
 	page := func(name string) *pageHandler { return pageOf(name, withFFmpegCommand) }
 	index := page("index/index.html")
-	index.header = pageHeader(cfg, "")
+	index.header = pageHeader(cfg)
 	play := page("play/play.html")
-	play.header = allowingCaptions(pageHeader(cfg, script))
+	play.header = allowingCaptions(pageHeader(cfg))
 	return &Pages{
 		Index:      index,
 		Play:       play,
-		Embed:      &pageHandler{header: allowingCaptions(embedHeader(cfg, script)), file: play.file, slashed: play.slashed},
+		Embed:      &pageHandler{header: allowingCaptions(embedHeader(cfg)), file: play.file, slashed: play.slashed},
 		Publish:    page("publish/publish.html"),
 		Meet:       page("meet/meet.html"),
 		Call:       pageOf("meet/meet.html", forDialing),
 		Admin:      page("admin/admin.html"),
 		Recordings: page("recordings/recordings.html"),
 		Wall:       page("wall/wall.html"),
-		Client:     newClientHandler(files, version, hlsjs.Source(embedsHLSJS, cfg.HLSJSURL)),
-		Assets:     &assetHandler{files: files, version: version},
+		Client:     newClientHandler(files, version, hlsjsSource),
+		Assets:     &assetHandler{files: files, version: version, hlsjs: fetched},
 	}, nil
 }
 

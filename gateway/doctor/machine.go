@@ -38,9 +38,6 @@ type Node struct {
 	// bytes.
 	Buffer  int
 	Servers []Server
-	// HLSJS is where the player page gets hls.js from: "embedded", "off" or a URL. If it
-	// is empty, there is no such check.
-	HLSJS string
 	// FFmpeg, if not nil, checks ffmpeg and its encoders. Glance does not call it.
 	FFmpeg func(context.Context) []Result `json:"-"`
 	// Kafka, if not nil, checks the export to Kafka. Glance does not call it.
@@ -87,7 +84,6 @@ var checks = []check{
 	{"storage", false, checkOrphans},
 	{"fsync", false, checkFsync},
 	{"ffmpeg", false, checkFFmpeg},
-	{"hlsjs", false, checkHLSJS},
 	{"kafka", false, checkKafka},
 }
 

@@ -40,7 +40,6 @@ type remoteCheck struct {
 	whip, whep string // endpoints
 	rooms      string // URL of the room list; empty if the target is an endpoint
 	storage    string // URL of the list of stored video; likewise
-	player     string // URL of a player page; likewise
 	me         string // URL of the caller's and the node's description; likewise
 	node       string // URL of the node that responds; likewise
 	nodes      string // URL of the list of nodes; likewise
@@ -72,7 +71,6 @@ func Visit(ctx context.Context, t Target) (*Report, error) {
 			v.report.add("storage", time.Now(), v.storageWarnings(ctx)...)
 			v.report.add("config", time.Now(), v.reloadWarning(ctx)...)
 			v.report.add("ffmpeg", time.Now(), v.nodeFFmpeg(ctx)...)
-			v.report.add("hlsjs", time.Now(), v.playerHLSJS(ctx)...)
 		}
 	}
 	v.report.Summary.Duration = time.Since(began).Milliseconds()
@@ -110,7 +108,7 @@ func (v *remoteCheck) resolveEndpoints() error {
 		room = name
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
-	v.rooms, v.me, v.player = base+"/v1/rooms", base+"/v1/me", base+"/embed/"+url.PathEscape(room)
+	v.rooms, v.me = base+"/v1/rooms", base+"/v1/me"
 	v.storage, v.node, v.nodes = base+"/v1/storage", base+"/v1/nodes/self", base+"/v1/nodes"
 	if !v.ownRoom {
 		v.whip += "/" + name // a separate publication, so that a live one is not replaced

@@ -61,6 +61,7 @@ func StartBinary(t testing.TB, o BinaryOptions) *Binary {
 	if o.Namespace != nil {
 		cmd = o.Namespace.Command(t.Context(), command[0], args...)
 	}
+	cmd.Env = nodeEnviron(cmd)
 	cmd.Dir = o.Dir
 	if cmd.Dir == "" {
 		cmd.Dir = t.TempDir()
@@ -97,6 +98,9 @@ func StartBinary(t testing.TB, o BinaryOptions) *Binary {
 	}
 	return b
 }
+
+// nodeEnviron returns the environment of a node's process. A test must not reach the public CDN of hls.js.
+func nodeEnviron(cmd *exec.Cmd) []string { return append(cmd.Environ(), "SLUICE_HLSJS_URL=off") }
 
 // built holds the paths that Build has brought up to date, which takes a second even if
 // nothing has changed.

@@ -55,7 +55,7 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 		chromedp.Flag("use-fake-device-for-media-stream", "fps=30"),
 		chromedp.Flag("auto-select-desktop-capture-source", "Entire screen"),
-		// A node that was built without hls.js must not send the browser to the public CDN.
+		// A release up to 0.6.0 that was built without hls.js must not send the browser to the public CDN.
 		chromedp.Flag("host-resolver-rules", "MAP "+hlsjs.CDNHost+" ~NOTFOUND"), chromedp.Flag("no-proxy-server", true),
 	}
 	for _, name := range []string{

@@ -190,6 +190,7 @@ func (n *Member) Start() {
 	if n.ns != nil {
 		cmd = n.ns.Command(context.WithoutCancel(n.c.t.Context()), n.Program, n.flags()...)
 	}
+	cmd.Env = nodeEnviron(cmd)
 	n.process = StartProcess(n.c.t, n.Name, cmd, func(line string) bool {
 		n.log.add(line)
 		return false

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
@@ -61,6 +62,9 @@ func Run(tb testing.TB, cfg gateway.Config, log *slog.Logger, prepare ...func(*g
 	tb.Helper()
 	if cfg.Env == nil {
 		cfg.Env = sim.NodeEnv(tb)
+	}
+	if cfg.HLSJSURL == hlsjs.DefaultURL { // a test must not reach the public CDN
+		cfg.HLSJSURL = "off"
 	}
 	if cfg.Env.IsSimulated() { // a child process does not run in virtual time
 		cfg.FFmpeg, cfg.RecordFFmpeg = "off", "off"

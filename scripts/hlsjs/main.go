@@ -49,7 +49,7 @@ func main() {
 	if !*optional || !errors.Is(err, errUnavailable) {
 		os.Exit(1)
 	}
-	fmt.Fprintln(os.Stderr, "hlsjs: building without it; the player will load it from --hlsjs-url")
+	fmt.Fprintln(os.Stderr, "hlsjs: building without it; the node will fetch it from --hlsjs-url")
 }
 
 // install updates third_party in the folder web. An empty tarball asks npm for the package.

@@ -60,44 +60,13 @@ func TestIntegrityMatchesPackage(t *testing.T) {
 	}
 }
 
-func TestPolicySource(t *testing.T) {
-	for setting, want := range map[string]string{
-		"":                                     "",
-		"off":                                  "",
-		hlsjs.DefaultURL:                       hlsjs.DefaultURL,
-		"http://127.0.0.1:81/hls.js?v=1;a *":   "http://127.0.0.1:81/hls.js",
-		"HTTPS://example.org/a; img-src *,b/ü": "https://example.org/a%3B%20img-src%20%2A%2Cb/%C3%BC",
+func TestCheckURL(t *testing.T) {
+	for setting, valid := range map[string]bool{
+		"": true, "off": true, hlsjs.DefaultURL: true, "http://[::1]:81/hls.js?v=1": true,
+		"embedded": false, "/hls.js": false, "data:text/javascript,1": false, "https://example.org/a\r\nX: y": false,
 	} {
-		if got, err := hlsjs.PolicySource(setting); got != want || err != nil {
-			t.Errorf("%q: got %q, %v, want %q", setting, got, err, want)
-		}
-	}
-	for setting, want := range map[string]string{
-		"embedded":                           "want off, or an http",
-		"/hls.js":                            "want off, or an http",
-		"data:text/javascript,1":             "want off, or an http",
-		"https://example.org/a\r\nX: y":      "want off, or an http",
-		"https://ann:secret@example.org/hls": "user",
-		"https://example.org/hls.js#":        "fragment",
-		"https://*.example.org/hls.js":       "host",
-		"https://a;b/hls.js":                 "host",
-		"https://[::1]/hls.js":               "host",
-		"https://example.org":                "name a file",
-		"https://example.org/npm/":           "name a file",
-		"https://example.org/a/../hls.js":    `".."`,
-
-		"https://example.org/" + strings.Repeat("a", 2048): "at most 2048 bytes",
-	} {
-		if got, err := hlsjs.PolicySource(setting); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%.50q: got %q, %v, want an error with %q", setting, got, err, want)
-		}
-	}
-}
-
-func TestPageNamesItsSource(t *testing.T) {
-	for _, source := range []string{hlsjs.Embedded, hlsjs.Off, `https://example.org/hls.js?a="><b>&c`} {
-		if got := hlsjs.SourceOfPage([]byte("<head>" + hlsjs.Meta(source))); got != source {
-			t.Errorf("got %q, want %q", got, source)
+		if err := hlsjs.CheckURL(setting); (err == nil) != valid {
+			t.Errorf("%q: got %v, want valid: %t", setting, err, valid)
 		}
 	}
 }

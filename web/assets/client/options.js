@@ -4,7 +4,7 @@
  */
 
 /** What the node that served the client says about itself. The entry modules under /client/v1/ fill it in. */
-export const served = { server: '', hlsjs: 'embedded', integrity: '' };
+export const served = { server: '', hlsjs: 'embedded' };
 
 /**
  * @param {string | URL | undefined} server by default, the node that served the client

@@ -56,8 +56,7 @@ const getToken = async () => {
   token = await access.token();
   return token;
 };
-const hlsjs = find(document, 'meta[name=hlsjs]', HTMLMetaElement);
-Object.assign(served, { hlsjs: hlsjs.content, integrity: hlsjs.dataset.integrity });
+served.hlsjs = find(document, 'meta[name=hlsjs]', HTMLMetaElement).content;
 const player = new (embedded ? Player : ResumingPlayer)({
   server: base, room, token: getToken, video, publication, mode, latency, region: query.get('region') ?? '', fit: query.get('fit') !== '0', autoplay: query.get('autoplay') !== '0',
   ...linkedRange(),

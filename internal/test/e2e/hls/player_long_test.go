@@ -201,12 +201,11 @@ func TestE2EPlayerQualityOfRungs(t *testing.T) {
 	}
 }
 
-// A plain go build lacks hls.js. The player loads it from --hlsjs-url, or else uses Chromium's own HLS.
+// A plain go build lacks hls.js. The node fetches it from --hlsjs-url, or else the player uses Chromium's own HLS.
 func TestE2EPlayerWithoutHLSJS(t *testing.T) {
 	program := harness.BuildWithoutHLSJS(t)
 	var available atomic.Bool
 	cdn := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Access-Control-Allow-Origin", "*")
 		if !available.Load() {
 			http.NotFound(w, r)
 			return

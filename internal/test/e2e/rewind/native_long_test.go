@@ -114,7 +114,7 @@ func (s show) checkSightings(what string, p harness.Page, takes []take) (worst t
 	return worst
 }
 
-// The page's policy allows no outside script but hls.js, whose host the test's browser cannot resolve.
+// The node neither embeds hls.js nor has a source for it.
 func TestE2ESeeksWithoutHLSJS(t *testing.T) {
 	program := []string{harness.BuildWithoutHLSJS(t)}
 	for name, x264 := range map[string]string{"low latency": "-preset ultrafast -tune zerolatency -g 50", "x264 defaults": ""} {

@@ -69,7 +69,7 @@ export async function fetchKeyedURL(base, room, token, signal) {
 /**
  * Chooses how to play a playlist. hls.js comes first, because it stays closer to live and can select a rendition.
  * @param {Pick<Index, 'codecs'>} index without codecs, any will do @param {HTMLVideoElement} video
- * @param {boolean} [urgent] prefer the browser's own player to waiting for a slow host of hls.js
+ * @param {boolean} [urgent] prefer the browser's own player to waiting while the gateway fetches hls.js
  * @returns {Promise<{engine: typeof import('hls.js').default | 'native' | null, failure?: Loaded['failure']}>} engine is
  *     null if the browser cannot play it; failure is set if hls.js was wanted and is missing
  */
