@@ -1,7 +1,7 @@
 # The default image contains only the binary and the public CA certificates. From the repository root:
 #
-#   docker build -f deploy/Dockerfile --build-arg VERSION=0.5.0 -t sluice:0.5.0 .
-#   docker build -f deploy/Dockerfile --build-arg VERSION=0.5.0 --target ffmpeg -t sluice:0.5.0-ffmpeg .
+#   docker build -f deploy/Dockerfile --build-arg VERSION=0.6.0 -t sluice:0.6.0 .
+#   docker build -f deploy/Dockerfile --build-arg VERSION=0.6.0 --target ffmpeg -t sluice:0.6.0-ffmpeg .
 #
 # To build the default image without a network, run `go mod vendor` and `make hlsjs` first.
 # `make dist` builds an image with the same settings without a container engine (scripts/distbuild/image.go).

@@ -75,7 +75,7 @@ func parse(args []string, usage io.Writer) (o options, check bool, err error) {
 	flags.BoolVar(&o.full, "full", false, "every scenario, with long windows")
 	flags.DurationVar(&o.window, "window", 0, "measured `time` of a run (default 5s, with -full 20s)")
 	flags.IntVar(&o.rounds, "rounds", 3, "number of runs per server and scenario")
-	flags.StringVar(&o.base, "base", "5956c6bd", "`commit` to compare with; the default is the last release")
+	flags.StringVar(&o.base, "base", "e2c85941", "`commit` to compare with; the default is the last release")
 	flags.StringVar(&only, "only", "", "scenarios to run, by `name`: "+strings.Join(names(), ","))
 	flags.StringVar(&o.out, "out", "", "`folder` for the results as JSON, Markdown and a plot")
 	flags.IntVar(&o.serverCore, "server-core", 0, "core of the server")

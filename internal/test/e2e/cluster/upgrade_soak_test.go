@@ -10,7 +10,7 @@ import (
 
 // TestE2ESoakClusterUpgradeFromOlderReleases is TestE2EClusterUpgrade for the releases before the last.
 func TestE2ESoakClusterUpgradeFromOlderReleases(t *testing.T) {
-	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease} {
+	for _, release := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease} {
 		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
 	}
 }

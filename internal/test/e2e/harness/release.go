@@ -21,7 +21,8 @@ const (
 	SecondRelease = "15cfd28b"
 	ThirdRelease  = "5ba011f2"
 	FourthRelease = "ed8f56ca"
-	LastRelease   = "5956c6bd"
+	FifthRelease  = "5956c6bd"
+	LastRelease   = "e2c85941"
 )
 
 // BuildRelease returns the path of the program at a commit of this repository. It builds
