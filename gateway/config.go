@@ -130,7 +130,7 @@ type Config struct {
 	RecordKeepSize Size          `name:"record-keep-size" group:"Recording" default:"0" placeholder:"SIZE" help:"Maximum total size of this node's finished recordings; the oldest are deleted first. 0: no limit."`
 	RecordRotate   time.Duration `name:"record-rotate" group:"Recording" default:"6h" placeholder:"DURATION" help:"Duration after which a recording is finished and a new one continues without a gap. At most 24h."`
 	RecordFFmpeg   string        `name:"record-ffmpeg" group:"Recording" off:"off" placeholder:"FILE" help:"Path of the ffmpeg that composes recordings and creates their thumbnails. off: neither. Empty: --ffmpeg."`
-	RecordAudio    string        `name:"record-audio" group:"Recording" default:"opus" placeholder:"opus|original" help:"original: recordings hold an encoder's AAC unchanged, as they always do without ffmpeg. opus: it is converted."`
+	RecordAudio    string        `name:"record-audio" group:"Recording" default:"original" placeholder:"original|opus" help:"original: recordings hold an encoder's AAC unchanged. opus: ffmpeg converts it, and sound is lost while that is too slow."`
 	RecordShare    bool          `name:"record-share" group:"Recording" default:"false" help:"Share new recordings, automatic ones included, with those who take part in them. A request can override it with share."`
 	RecordRejoin   time.Duration `name:"record-rejoin" group:"Recording" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left. A publisher that returns in time continues the same recording."`
 
@@ -144,7 +144,7 @@ type Config struct {
 	HLSCache             Size     `name:"hls-cache" group:"Broadcast" default:"256MiB" placeholder:"SIZE" help:"Memory for recently requested HLS playlists and segments."`
 	DVRDir               string   `name:"dvr-dir" group:"DVR" placeholder:"DIR" help:"Directory for DVR video, which viewers rewind and replay. Each node needs its own. Empty: the dvr subdirectory of --data. To turn DVR on, run sluice rooms update ROOM --dvr 2h."`
 	DVRSize              Size     `name:"dvr-size" group:"DVR" default:"0" placeholder:"SIZE" help:"Maximum size of --dvr-dir. At the limit, the node deletes the oldest video in the largest room of the tenant that stores the most. 0: half of the space above --record-min-free."`
-	DVRAudio             string   `name:"dvr-audio" group:"DVR" default:"aac" placeholder:"aac|original" help:"aac: DVR converts Opus to AAC, which every player can play. original: it stores Opus unchanged, and needs no ffmpeg process for it."`
+	DVRAudio             string   `name:"dvr-audio" group:"DVR" default:"original" placeholder:"original|aac" help:"original: DVR stores Opus unchanged. aac: ffmpeg converts it for older Apple players, televisions and editors, and silence is stored while that is too slow."`
 	DVRStore             string   `name:"dvr-store" group:"DVR" placeholder:"URL" help:"Object store for DVR video, such as s3://bucket/dvr. It has the form, server and credentials of --record-store, and another prefix. Empty: keep it in --dvr-dir."`
 	HLSJSURL             string   `name:"hlsjs-url" group:"Broadcast" default:"https://cdn.jsdelivr.net/npm/hls.js@1.7.5/dist/hls.min.js" off:"off" placeholder:"URL" help:"Where the node fetches hls.js from when a player first needs it, if this build does not embed it. It accepts only the file of the default, or hls.min.mjs of the same version. off: use only the browser's own HLS."`
 

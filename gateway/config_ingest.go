@@ -52,7 +52,7 @@ func checkAudioChoice(setting, value, codec string) error {
 // recordsOriginalAudio applies --record-audio. Without ffmpeg there is no Opus to record.
 func (c *Config) recordsOriginalAudio() bool {
 	_, err := ffmpeg.New(c.FFmpeg, nil).Path()
-	return c.RecordAudio == "original" || err != nil
+	return c.RecordAudio != "opus" || err != nil
 }
 
 // checkListener applies the rule of checkExposure to an optional address whose default host is that of --http.

@@ -18,7 +18,7 @@ import (
 func openDVR(g *Gateway) (_ feature, err error) {
 	cfg := dvr.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, Publish: g.roomLog.Publish, Memory: g.memory, Log: g.log,
-		AAC: g.aac, KeepsOpus: g.cfg.DVRAudio == "original", Transcoder: g.transcoder, IsPublic: g.access.Playlists.IsPublic,
+		AAC: g.aac, KeepsOpus: g.cfg.DVRAudio != "aac", Transcoder: g.transcoder, IsPublic: g.access.Playlists.IsPublic,
 		Dir: g.cfg.dvrDir(), Size: int64(g.cfg.DVRSize), MinFree: g.cfg.minFreeIn(g.cfg.dvrDir()),
 		OrphanFile: g.cfg.orphanFile(), RoomFile: filepath.Join(g.cfg.Data, "dvr-rooms.txt"),
 	}

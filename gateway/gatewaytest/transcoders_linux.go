@@ -37,6 +37,9 @@ func (b *Binary) Transcoders() (list []Transcoder) {
 	return list
 }
 
+// PID returns the ID of the node's process.
+func (b *Binary) PID() int { return b.cmd.Process.Pid }
+
 // CPU returns the CPU time that the process has used. It must still be running.
 func (c Transcoder) CPU(t testing.TB) time.Duration {
 	t.Helper()

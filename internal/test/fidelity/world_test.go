@@ -71,8 +71,8 @@ func (w *world) startNode(name string, join ...string) fixture.Node {
 	c := fixture.LoopbackConfig(w.t)
 	c.Node, c.Open, c.RTMP, c.SRT, c.RecordMinFree = name, true, ingestAddress(name), ingestAddress(name), 0
 	fixture.WithDialLoopback(&c)
-	if w.seed/4%2 == 1 { // the remainder by 4 is the protocol
-		c.DVRAudio = "original"
+	if w.seed/4%2 == 0 { // the remainder by 4 is the protocol
+		c.DVRAudio = "aac"
 	}
 	if w.incident == move {
 		c.Cluster, c.Join, c.DrainEncoders = "127.0.0.1:0", join, "wait"

@@ -56,7 +56,7 @@ type converterOutage struct {
 func (f converterFault) inject(t *testing.T) (o converterOutage) {
 	t.Helper()
 	ffmpeg := gatewaytest.FFmpegs(t)[0]
-	o.node = gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--" + f.protocol, ":0", "--ffmpeg", ffmpeg, "--turn", "off", "--record-min-free", "0"}})
+	o.node = gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--" + f.protocol, ":0", "--ffmpeg", ffmpeg, "--turn", "off", "--record-min-free", "0", "--record-audio", "opus"}})
 	var room struct{ URLs map[string]string }
 	harness.CallAPI(t, "POST", o.node.URL+"/v1/rooms", map[string]any{"name": "demo", "wait": true}, 201, &room)
 	args := strings.Fields("-nostdin -v warning " + show + "-c:v libx264 -preset ultrafast -g 30 -c:a aac")

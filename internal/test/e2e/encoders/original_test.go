@@ -61,13 +61,17 @@ func wantInSync(t *testing.T, machine *realtime.Machine, output, file string) {
 func TestE2EOpusOnDemand(t *testing.T) {
 	t.Parallel()
 	machine := realtime.Watch(t)
-	n := startAACShow(t, "srt", "-ar 44100 -ac 1", "--record-audio", "original")
+	n := startAACShow(t, "srt", "-ar 44100 -ac 1")
 	harness.Request(t, 201, "POST", n.URL+"/v1/rooms/demo/recordings", "{}")
 	wantInSync(t, machine, "HLS", copyHLS(t, n))
 	if children := n.Transcoders(); len(children) > 0 {
 		t.Errorf("got the child processes %v for HLS and a recording, want none", children)
 	}
-	wantInSync(t, machine, "recording", harness.DecodeRecording(t, harness.StopRecording(t, n.URL, "demo")))
+	recording := harness.StopRecording(t, n.URL, "demo")
+	wantInSync(t, machine, "recording", harness.DecodeRecording(t, recording))
+	if got := recording.Parts[0].Tracks[1].Codec; got != "AAC" {
+		t.Errorf("got a recording with %s, want the encoder's AAC", got)
+	}
 	listen := func() {
 		t.Helper()
 		awaitPublication(t, n, `"sample_rate":44100,"channels":1,"converting":false`)
@@ -85,7 +89,7 @@ func TestE2EOpusOnDemand(t *testing.T) {
 func TestE2ERecordingHasOpusFromItsStart(t *testing.T) {
 	t.Parallel()
 	machine := realtime.Watch(t)
-	n := startAACShow(t, "rtmp", "-ar 16000")
+	n := startAACShow(t, "rtmp", "-ar 16000", "--record-audio", "opus")
 	wantInSync(t, machine, "HLS", copyHLS(t, n))
 	harness.Pause(t, time.Second) // to the middle of a GOP
 	harness.Request(t, 201, "POST", n.URL+"/v1/rooms/demo/recordings", "{}")

@@ -16,15 +16,20 @@ import (
 type encoder struct{ name, protocol, options string }
 
 // The timestamps are exact, but the sound card is 0.4 % slow. It loses 80 ms of samples in the 20 s.
-func TestE2EConverterFollowsTimestamps(t *testing.T) {
-	wantSyncedRecordings(t, 20*time.Second, encoder{"slow-samples", "rtmp", "-re -itsscale 1.004"})
+func TestE2ERecordedAudioFollowsTimestamps(t *testing.T) {
+	for _, audio := range []string{"original", "opus"} {
+		t.Run(audio, func(t *testing.T) {
+			t.Parallel()
+			wantSyncedRecordings(t, audio, 20*time.Second, encoder{"slow-samples", "rtmp", "-re -itsscale 1.004"})
+		})
+	}
 }
 
 // wantSyncedRecordings records a length of each encoder's stream, and checks every mark in it.
-// A recording follows the sender reports, as a player does.
-func wantSyncedRecordings(t *testing.T, length time.Duration, encoders ...encoder) {
+// A recording follows the sender reports, as a player does. audio is the value of --record-audio.
+func wantSyncedRecordings(t *testing.T, audio string, length time.Duration, encoders ...encoder) {
 	t.Helper()
-	s := startStudio(t, gatewaytest.Build(t), length+2*time.Minute, 60)
+	s := startStudio(t, gatewaytest.Build(t), length+2*time.Minute, 60, "--record-audio", audio)
 	var last string
 	for _, e := range encoders {
 		s.publish(t, e.name, e.protocol, e.options)

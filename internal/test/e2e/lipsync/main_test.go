@@ -30,7 +30,7 @@ type studio struct {
 
 // startStudio starts a program as the node. The file has a keyframe every gop frames, at 30 frames
 // a second. Its whole length is encoded, because each repetition of a loop would shift the AAC.
-func startStudio(t *testing.T, program string, length time.Duration, gop int) studio {
+func startStudio(t *testing.T, program string, length time.Duration, gop int, flags ...string) studio {
 	t.Helper()
 	s := studio{ffmpeg: gatewaytest.FFmpegs(t)[0], file: filepath.Join(t.TempDir(), "show.flv")}
 	harness.FFmpeg(t, "-f", "lavfi", "-i", "color=s=64x36:r=30:d=1,drawbox=c=white:t=fill:enable='between(n,15,20)',loop=-1:30,setpts=N/30/TB",
@@ -38,7 +38,7 @@ func startStudio(t *testing.T, program string, length time.Duration, gop int) st
 		"-t", fmt.Sprint(length.Seconds()), "-r", "30", "-c:v", "libx264", "-preset", "ultrafast", "-threads", "1", "-g", fmt.Sprint(gop), "-c:a", "aac", "-aac_coder", "fast", s.file)
 	s.node = gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{
 		Command: []string{program},
-		Flags:   append([]string{"--rtmp", "127.0.0.1:0", "--srt", "127.0.0.1:0", "--ffmpeg", s.ffmpeg, "--turn", "off"}, harness.RecordFlags...),
+		Flags:   slices.Concat([]string{"--rtmp", "127.0.0.1:0", "--srt", "127.0.0.1:0", "--ffmpeg", s.ffmpeg, "--turn", "off"}, harness.RecordFlags, flags),
 	})
 	return s
 }

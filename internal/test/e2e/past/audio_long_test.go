@@ -18,7 +18,7 @@ import (
 // TestE2EOutputsShareOneConverter has DVR, live HLS and a destination, which is another room of the node.
 func TestE2EOutputsShareOneConverter(t *testing.T) {
 	video, audio := recordingtest.Video(t, "H264", recordingtest.Small), recordingtest.Audio(t, "opus")
-	r := startRoom(t, withDVR, "--ffmpeg", gatewaytest.FFmpegs(t)[0], "--rtmp", "127.0.0.1:0", "--dial-allow", "127.0.0.1/32")
+	r := startRoom(t, withDVR, "--dvr-audio", "aac", "--ffmpeg", gatewaytest.FFmpegs(t)[0], "--rtmp", "127.0.0.1:0", "--dial-allow", "127.0.0.1/32")
 	harness.Request(t, http.StatusCreated, "POST", r.URL+"/v1/rooms", `{"name":"copy",`+withDVR+`}`)
 	gatewaytest.PublishClips(t, r.URLs["whip"], gatewaytest.Way{}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
 	r.awaitStored(time.Time{}, time.Second)
@@ -46,7 +46,7 @@ func TestE2EOutputsShareOneConverter(t *testing.T) {
 func TestE2EOriginalAudioAfterARestart(t *testing.T) {
 	video, audio := recordingtest.Video(t, "H264", recordingtest.Small), recordingtest.Audio(t, "opus")
 	flags := []string{"--ffmpeg", gatewaytest.FFmpegs(t)[0], "--data", t.TempDir(), "--turn", "off", "--record-min-free", "0"}
-	r := startRoom(t, withDVR, flags...)
+	r := startRoom(t, withDVR, append(flags, "--dvr-audio", "aac")...)
 	show := func() (processes float64) {
 		began := time.Now()
 		p := gatewaytest.PublishClips(t, r.URL+"/whip/demo", gatewaytest.Way{}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
@@ -58,7 +58,7 @@ func TestE2EOriginalAudioAfterARestart(t *testing.T) {
 	if err := r.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	r.Binary = gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(flags, "--dvr-audio", "original")})
+	r.Binary = gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: flags})
 	kept := show()
 	spans := r.spans()
 	if converted != 1 || kept != 0 || len(spans) != 2 {

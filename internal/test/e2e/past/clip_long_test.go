@@ -14,8 +14,11 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// A node with ffmpeg converts Opus to AAC.
-func TestE2EClipOfConvertedAudio(t *testing.T) { checkClipOfWHIP(t, gatewaytest.FFmpegs(t)[0], "mp4a") }
+func TestE2EClipOfConvertedAudio(t *testing.T) {
+	if r := checkClipOfWHIP(t, "mp4a", "--dvr-audio", "aac"); !r.hasStartedChild() {
+		t.Error("the node has started no child process, want a converter")
+	}
+}
 
 // variant matches the height and the URI of a video rendition.
 var variant = regexp.MustCompile(`RESOLUTION=\d+x(\d+).*\n(.+)`)

@@ -42,13 +42,18 @@ func awaitRange(t *testing.T, r room, what string, holds func(query string) bool
 	return ""
 }
 
-func TestE2EClipOfWHIP(t *testing.T) { checkClipOfWHIP(t, "off", "Opus") }
+// The node has the default settings, and finds the test's ffmpeg in PATH.
+func TestE2EClipOfWHIP(t *testing.T) {
+	if r := checkClipOfWHIP(t, "Opus"); r.hasStartedChild() {
+		t.Error("the node has started a child process, want none")
+	}
+}
 
-// checkClipOfWHIP publishes H264 and Opus to a node with a value of --ffmpeg. The clip must have a sample entry, and lip sync.
-func checkClipOfWHIP(t *testing.T, ffmpeg, entry string) {
+// checkClipOfWHIP publishes H264 and Opus to a node with some flags. The clip must have a sample entry, and lip sync.
+func checkClipOfWHIP(t *testing.T, entry string, flags ...string) room {
 	t.Helper()
 	video, audio := recordingtest.Video(t, "H264", recordingtest.Small), recordingtest.Audio(t, "opus")
-	r := startRoom(t, withDVR, "--ffmpeg", ffmpeg)
+	r := startRoom(t, withDVR, flags...)
 	gatewaytest.PublishClips(t, r.URLs["whip"], gatewaytest.Way{}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
 	query := awaitRange(t, r, "all beeps", func(query string) bool {
 		events := recordingtest.FFmpeg(t, "-v", "error", "-i", r.clip(query), "-vn", "-af", "silencedetect=n=0.2:d=0.2,ametadata=print:file=-", "-f", "null", "-")
@@ -58,4 +63,5 @@ func checkClipOfWHIP(t *testing.T, ffmpeg, entry string) {
 		t.Errorf("the clip has no sample entry %s", entry)
 	}
 	wantLipSync(t, r.clip(query), 0, 7)
+	return r
 }

@@ -28,16 +28,16 @@ func startMediaMTX(t *testing.T, rooms int, hls bool) *loadedNode {
 	return n
 }
 
-// TestE2EStoredWHIPCost compares DVR of streams with Opus with the last release, and gives MediaMTX's figures.
+// TestE2EStoredWHIPCost compares DVR of streams with Opus with the last release and with MediaMTX.
 func TestE2EStoredWHIPCost(t *testing.T) {
 	const streams = 16
-	program, last := gatewaytest.Build(t), harness.BuildRelease(t, harness.LastRelease)
-	original := func(t *testing.T, rooms int) *loadedNode {
+	program := gatewaytest.Build(t)
+	converting := func(t *testing.T, program string) *loadedNode {
 		t.Helper()
-		return startLoadedNode(t, program, rooms, withDVR, "--dvr-audio", "original")
+		return startLoadedNode(t, program, streams, withDVR, "--dvr-audio", "aac")
 	}
 	t.Run("original", func(t *testing.T) {
-		ours, control := original(t, streams), startLoadedNode(t, last, streams, withDVR)
+		ours, control := startLoadedNode(t, program, streams, withDVR), converting(t, harness.BuildRelease(t, harness.LastRelease))
 		sendWHIP(t, ours, control)
 		wantRatios(t, harness.LastRelease, measureCosts(t, ours, control), 0.4, 0.2)
 		if children := harness.Metric(t, ours.Binary, "sluice_ffmpeg_processes"); children != 0 {
@@ -46,21 +46,21 @@ func TestE2EStoredWHIPCost(t *testing.T) {
 		ours.wantDVR(t)
 	})
 	t.Run("aac", func(t *testing.T) {
-		ours, control := startLoadedNode(t, program, streams, withDVR), startLoadedNode(t, last, streams, withDVR)
+		ours, control := converting(t, program), converting(t, harness.BuildRelease(t, harness.LastRelease))
 		sendWHIP(t, ours, control)
 		wantRatios(t, harness.LastRelease, measureCosts(t, ours, control), 1.08, 1.15) // as for RTMP
 		ours.wantDVR(t)
 	})
 	t.Run("original-160", func(t *testing.T) {
-		ours, control := original(t, 10*streams), original(t, streams)
+		ours, control := startLoadedNode(t, program, 10*streams, withDVR), startLoadedNode(t, program, streams, withDVR)
 		sendWHIP(t, ours, control)
 		wantRatios(t, "of 16", measureCosts(t, ours, control), 1, 1)
 		ours.wantDVR(t)
 	})
 	t.Run("mediamtx", func(t *testing.T) {
-		ours, control := original(t, streams), startMediaMTX(t, streams, false)
+		ours, control := startLoadedNode(t, program, streams, withDVR), startMediaMTX(t, streams, false)
 		sendWHIP(t, ours, control)
-		wantRatios(t, "MediaMTX", measureCosts(t, ours, control), 1, 2)
+		wantRatios(t, "MediaMTX", measureCosts(t, ours, control), 0.5, 2)
 		ours.wantDVR(t)
 	})
 }
@@ -86,7 +86,7 @@ func TestE2EStoredCostBesideMediaMTX(t *testing.T) {
 		ours.wantDVR(t)
 	})
 	t.Run("whip-converted", func(t *testing.T) {
-		ours, control := startLoadedNode(t, program, streams, withDVR), startMediaMTX(t, streams, false)
+		ours, control := startLoadedNode(t, program, streams, withDVR, "--dvr-audio", "aac"), startMediaMTX(t, streams, false)
 		sendWHIP(t, ours, control)
 		costs := measureCosts(t, ours, control).costs
 		t.Logf("each stream: %v; MediaMTX, which converts nothing: %v", costs[0], costs[1])

@@ -4,8 +4,11 @@ package past_test
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
@@ -57,4 +60,18 @@ func (r room) awaitStored(after time.Time, length time.Duration) (last fixture.D
 func (r room) clip(query string) string {
 	r.t.Helper()
 	return harness.WriteFileIn(r.t, r.t.TempDir(), "clip.mp4", []byte(r.get(fixture.DVRClip+query)))
+}
+
+// hasStartedChild reports whether the node has a child process of any kind, or has had one.
+func (r room) hasStartedChild() bool {
+	r.t.Helper()
+	all, err := procfs.AllProcs()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return slices.ContainsFunc(all, func(p procfs.Proc) bool {
+		stat, _ := p.Stat() // the process may have exited
+		// A parent is credited with the page faults of the children that it has waited for.
+		return stat.PPID == r.PID() || stat.PID == r.PID() && stat.CMinFlt > 0
+	})
 }

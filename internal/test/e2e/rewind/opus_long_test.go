@@ -20,7 +20,7 @@ import (
 // A publisher of Opus replaces one of AAC, which begins another span. The page plays from one into the other.
 func TestE2EOriginalOpusPlays(t *testing.T) {
 	const first = 1000
-	s := startShow(t, `"public":true`, "--dvr-audio", "original")
+	s := startShow(t, `"public":true`)
 	stop := s.publish(first)
 	s.awaitStored(1, 5*time.Second)
 	stop()
@@ -46,7 +46,7 @@ func TestE2EOriginalOpusPlays(t *testing.T) {
 // The same flashes and beeps are stored with Opus from WHIP, and as the control with AAC from RTMP.
 func TestE2EControlOriginalOpusIsInSync(t *testing.T) {
 	const marks, margin = 3, 35 * time.Millisecond // the margin is one frame
-	s := startShow(t, `"public":true`, "--dvr-audio", "original")
+	s := startShow(t, `"public":true`)
 	var room struct{ URLs struct{ RTMP string } }
 	s.get("/v1/rooms/show", &room)
 	s.end(1, func() { s.sendMarks("libopus", "-authorization publish-key -f whip "+s.URL+"/whip/show") })
