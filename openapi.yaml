@@ -1894,7 +1894,7 @@ paths:
       summary: Start a recording
       description: |
         Requires `record` in the room and a live publication. The recording starts at the most recent keyframe and includes later
-        publishers. It ends on `stop`, when the room ends, or after `--record-rejoin` without a publisher. Rooms with
+        publishers. It ends on `stop`, when the room ends, or after `--record-rejoin` or a raised `reconnect_window` without a publisher. Rooms with
         `"record":"auto"` are recorded automatically.
       requestBody:
         content:
@@ -3106,7 +3106,7 @@ components:
           properties:
             keep: { type: [integer, "null"], minimum: 60, maximum: 2678400, description: "How long video is kept, in seconds. A lower number erases older video. Default: 7200. null restores the default only if that is longer." }
             viewers: { type: [boolean, "null"], description: "Whether viewers may rewind and replay DVR video. Otherwise that requires `record`. Default: false." }
-        reconnect_window: { type: [integer, "null"], minimum: 30, maximum: 1800, description: "How many seconds HLS and destinations continue without a publisher. Default: 30." }
+        reconnect_window: { type: [integer, "null"], minimum: 30, maximum: 1800, description: "How many seconds HLS, destinations and recordings continue without a publisher. Default: 30." }
         captions: { type: [string, "null"], pattern: "^([A-Za-z]{2,3}(-[A-Za-z0-9]{2,8}){0,3})?$", description: "The language of the CEA-608 captions in the video, such as `en`. HLS then declares them as channel CC1. null: none." }
         rtsp: { type: [boolean, "null"], description: "Whether viewers may play by RTSP, on nodes with `--rtsp`. Turning it off ends their sessions." }
         latency: { type: [string, "null"], enum: ["", auto, lowest, smooth, null], description: "For new WHEP sessions without a `budget`: `lowest` shows each frame at once, and `smooth` buffers against jitter. Default: `auto`, which leaves it to the player." }

@@ -132,7 +132,7 @@ type Config struct {
 	RecordFFmpeg   string        `name:"record-ffmpeg" group:"Recording" off:"off" placeholder:"FILE" help:"Path of the ffmpeg that composes recordings and creates their thumbnails. off: neither. Empty: --ffmpeg."`
 	RecordAudio    string        `name:"record-audio" group:"Recording" default:"original" placeholder:"original|opus" help:"original: recordings hold an encoder's AAC unchanged. opus: ffmpeg converts it, and sound is lost while that is too slow."`
 	RecordShare    bool          `name:"record-share" group:"Recording" default:"false" help:"Share new recordings, automatic ones included, with those who take part in them. A request can override it with share."`
-	RecordRejoin   time.Duration `name:"record-rejoin" group:"Recording" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left. A publisher that returns in time continues the same recording."`
+	RecordRejoin   time.Duration `name:"record-rejoin" group:"Recording" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left, unless the room has set a longer reconnect window. A publisher that returns in time continues the same recording."`
 
 	FFmpeg               string   `name:"ffmpeg" group:"Broadcast" off:"off" placeholder:"FILE" help:"Path of the ffmpeg for transcoding, AAC in and out, mixes and thumbnails. off: none. Empty: ffmpeg from PATH, if present."`
 	TranscodeLadder      []string `name:"transcode-ladder" group:"Broadcast" default:"720:2500k,360:700k,180:200k" placeholder:"SIDE:RATE,..." help:"Renditions for rooms with transcode auto: the shorter side in pixels, and the bit rate. Only those well below the source are made."`

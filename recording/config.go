@@ -23,6 +23,8 @@ type Config struct {
 	MaxPixels int
 	// OriginalAudio reports whether a new recording takes an encoder's AAC in place of Opus. It may be nil.
 	OriginalAudio func() bool
+	// ReconnectWindow returns the time that replaces Rejoin for a room if it is longer. It may be nil.
+	ReconnectWindow func(room string) time.Duration
 	// Composer renders composites. If it is nil, they are refused.
 	Composer Composer
 	// Memory is set by the node. Its type is internal, so other programs leave it nil.
@@ -73,6 +75,14 @@ func (c *Config) Validate() error {
 		errs = append(errs, errors.New("record-backup: must be 0, or between 2s and 5m"))
 	}
 	return errors.Join(errs...)
+}
+
+// rejoinIn returns how long a recording of a room waits for a publisher to return.
+func (c *Config) rejoinIn(room string) time.Duration {
+	if c.ReconnectWindow == nil {
+		return c.Rejoin
+	}
+	return max(c.Rejoin, c.ReconnectWindow(room))
 }
 
 func (c *Config) backsUp() bool { return c.Backup > 0 && c.Store != nil }

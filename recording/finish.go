@@ -50,7 +50,7 @@ func (a *Archive) createParts(ctx context.Context, dir string, r *record) error 
 	}
 	account := a.cfg.Memory.OpenRoom(r.Room, memory.Queues)
 	defer account.Close()
-	job := finisher.Job{Spools: names, Dir: dir, Started: r.Started.Time, Rejoin: a.cfg.Rejoin, OnFrames: a.cfg.frameMeter(account)}
+	job := finisher.Job{Spools: names, Dir: dir, Started: r.Started.Time, Rejoin: a.cfg.rejoinIn(r.Room), OnFrames: a.cfg.frameMeter(account)}
 	switch {
 	case r.Cause == recorder.Disk:
 		job.Torn = spool.Disk

@@ -78,7 +78,8 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 	cfg := recorder.Config{
 		Rooms: a.cfg.Rooms, Room: r.Room, Publication: r.Publication, AllLayers: r.Layers == AllLayers, Since: e.since,
 		Rejoin: a.cfg.Rejoin, Dir: spoolDir(e.dir), Node: a.cfg.Node, Leg: len(r.Nodes) - 1, Memory: a.cfg.Memory,
-		OriginalAudio: a.cfg.OriginalAudio != nil && a.cfg.OriginalAudio(),
+		OriginalAudio:   a.cfg.OriginalAudio != nil && a.cfg.OriginalAudio(),
+		ReconnectWindow: func() time.Duration { return a.cfg.rejoinIn(r.Room) },
 	}
 	if a.cfg.Owns != nil {
 		cfg.Owner = roomOwner{archive: a, entry: e}

@@ -41,7 +41,7 @@ type roomSettings struct {
 
 	DVR             *time.Duration `json:"-" name:"dvr" placeholder:"DURATION" env:"-" help:"DVR window: keep this much video for rewinding, replay and clips, from 1m to 31d. It turns --hls on. A shorter window erases older video, and --reset dvr erases all of it."`
 	DVRViewers      *bool          `json:"-" name:"dvr-viewers" negatable:"" env:"-" help:"Let viewers watch the DVR video, which otherwise requires the record grant. Either form turns --hls on, and --dvr with 2h if that is off."`
-	ReconnectWindow *time.Duration `json:"-" placeholder:"DURATION" env:"-" help:"How long HLS and destinations continue without a publisher, from 30s to 30m. By default, 30s."`
+	ReconnectWindow *time.Duration `json:"-" placeholder:"DURATION" env:"-" help:"How long HLS, destinations and recordings continue without a publisher, from 30s to 30m. By default, 30s."`
 	Captions        *string        `json:"captions,omitzero" placeholder:"LANGUAGE" env:"-" help:"Language of the CEA-608 captions that the encoder embeds, such as en. HLS then offers them."`
 
 	Direct      *string `json:"direct,omitzero" enum:"off,auto" env:"-" help:"With auto, small calls connect peer to peer, and participants learn each other's addresses. By default, off."`

@@ -30,7 +30,7 @@ type Cause string
 // Values of Cause.
 const (
 	Stopped     Cause = "stopped"      // a caller stopped it
-	OffAir      Cause = "off-air"      // no publisher was live for longer than Rejoin
+	OffAir      Cause = "off-air"      // no publisher was live for longer than Rejoin and ReconnectWindow
 	RoomEnded   Cause = "room-ended"   // the room was deleted
 	Rotated     Cause = "rotated"      // it reached its maximum length and a new recording continues
 	Disk        Cause = "disk"         // the disk was nearly full, or a write failed
@@ -47,12 +47,14 @@ type Config struct {
 	AllLayers   bool          // record each simulcast layer separately instead of the best active one
 	Since       time.Time     // buffered audio that arrived after this time is included
 	Rejoin      time.Duration // how long to keep running without a publisher
+	// ReconnectWindow, if not nil, replaces Rejoin while it returns a longer time.
+	ReconnectWindow func() time.Duration
 	// KeyframeInterval, if positive, is the time without a keyframe after which one is requested.
 	KeyframeInterval time.Duration
 	// OriginalAudio records sfu.Offer.Original where there is one.
 	OriginalAudio bool
 	// Owner, if not nil, reports whether another node now records the room. The Recorder then
-	// begins no publisher that is connected to another node. A func would make Config incomparable.
+	// begins no publisher that is connected to another node.
 	Owner interface{ HasRoomLeft() bool }
 
 	Dir  string // existing directory for the spool files
@@ -214,10 +216,16 @@ func (r *Recorder) step(now time.Time) (rolling bool) {
 		r.result.Cause = NodeStopped
 	case r.disk.failure() != nil:
 		r.result.Cause = Disk
-	case now.Sub(r.lastLive) > r.cfg.Rejoin:
+	case r.isAbandoned(now):
 		r.result.Cause = OffAir
 	}
 	return rolling
+}
+
+// isAbandoned reports whether the time in which a publisher may return is over.
+func (r *Recorder) isAbandoned(now time.Time) bool {
+	absence := now.Sub(r.lastLive)
+	return absence > r.cfg.Rejoin && (r.cfg.ReconnectWindow == nil || absence > r.cfg.ReconnectWindow())
 }
 
 // nextStep returns when the step after that at now is due. Where frames are read in batches, the

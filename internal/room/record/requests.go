@@ -53,7 +53,7 @@ func (r *request) isEndedBy(m *recording.Manifest) bool {
 	}
 }
 
-// Requests starts and stops manual recordings, and resumes those whose node was lost.
+// Requests starts and stops manual recordings, and resumes those whose node has stopped or was lost.
 type Requests struct {
 	registry *cluster.Node
 	archive  *recording.Archive
@@ -197,7 +197,7 @@ func (q *Requests) claim(id string) bool {
 
 // noteEnd remembers the end of a recording, which may be deleted before sync sees it.
 func (q *Requests) noteEnd(m recording.Manifest) {
-	if m.Auto || !isClustered(q.registry) {
+	if m.Auto {
 		return
 	}
 	q.mu.Lock()
@@ -223,11 +223,9 @@ func (q *Requests) hasEnded(r *request, ended map[string]recording.Manifest) boo
 }
 
 func (q *Requests) flush(ctx context.Context, room string) {
-	if isClustered(q.registry) {
-		ctx, cancel := context.WithTimeout(ctx, writeWait)
-		defer cancel()
-		_ = q.sync(ctx, room) // Service.Run retries, and logs the error
-	}
+	ctx, cancel := context.WithTimeout(ctx, writeWait)
+	defer cancel()
+	_ = q.sync(ctx, room) // Service.Run retries, and logs the error
 }
 
 // apply receives a registry change. It does not block.
@@ -241,11 +239,7 @@ func (q *Requests) apply(c cluster.Change) {
 }
 
 // noteChange includes a room, or all rooms for "", in the next syncChanged.
-func (q *Requests) noteChange(room string) {
-	if isClustered(q.registry) {
-		q.changed.Add(room)
-	}
-}
+func (q *Requests) noteChange(room string) { q.changed.Add(room) }
 
 // syncChanged is sync for the rooms that have changed or are recorded here. Reading every
 // request would make each node's work grow with the cluster.
@@ -319,9 +313,6 @@ func (q *Requests) syncRunning(ctx context.Context, m recording.Manifest, r *req
 
 // load returns the requests of a room by key, or those of all rooms if room is "".
 func (q *Requests) load(room string) map[string]*request {
-	if !isClustered(q.registry) {
-		return nil
-	}
 	if room != "" {
 		room += "/"
 	}

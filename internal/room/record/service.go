@@ -2,8 +2,8 @@
 // recordings of rooms that ask for it, hands recordings over when a room moves, and finds
 // recordings on other nodes and in the object store.
 //
-// It keeps two things in the registry: the manual recordings in progress, so that a room's next
-// owner resumes them, and the nodes that hold recordings, so that these are not reported as gone.
+// It keeps two things in the registry: the manual recordings in progress, so that they resume after a
+// restart or on a room's next owner, and the nodes that hold recordings, so that these are not reported as gone.
 // Recording never depends on the registry. A write that fails for lack of a leader, or because an
 // older node is a member, is repeated by Run.
 package record
@@ -82,6 +82,10 @@ type Service struct {
 func Open(cfg Config) (_ *Service, err error) {
 	archive := cfg.Archive
 	archive.Node, archive.Owns = cfg.Node.ID, cfg.Node.Owns
+	archive.ReconnectWindow = func(room string) time.Duration {
+		settings, _ := cfg.Node.Registry.Room(room)
+		return time.Duration(settings.ReconnectWindow) * time.Second // 0 by default, so that a shorter Rejoin applies
+	}
 	s := &Service{
 		Requests: newRequests(&archive, cfg.Node.Registry), Roster: newRoster(&archive, cfg.Node.Registry),
 		node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, dir: archive.Dir, publish: cfg.Publish, log: archive.Log, wake: make(chan struct{}, 1),
@@ -170,12 +174,12 @@ func (s *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.auto.run(ctx) })
-	if !s.node.Clustered() {
-		return
-	}
 	s.Requests.noteChange("")
 	for failing := false; ; {
-		err := errors.Join(s.Requests.syncChanged(ctx), s.Roster.sync(ctx, s.Archive.Stats()))
+		err := s.Requests.syncChanged(ctx)
+		if s.node.Clustered() {
+			err = errors.Join(err, s.Roster.sync(ctx, s.Archive.Stats()))
+		}
 		if err != nil && !failing && ctx.Err() == nil {
 			s.log.Warn("the state of recordings is not in the registry yet", "err", err)
 		}
