@@ -1893,7 +1893,7 @@ paths:
       tags: [recordings]
       summary: Start a recording
       description: |
-        Requires `record` in the room and a live publication. The recording starts at the most recent keyframe and includes later
+        Requires `record` in the room and a live publication. The recording starts now, or for video that gets no keyframe on request at the last one, and includes later
         publishers. It ends on `stop`, when the room ends, or after `--record-rejoin` or a raised `reconnect_window` without a publisher. Rooms with
         `"record":"auto"` are recorded automatically.
       requestBody:

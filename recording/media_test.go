@@ -140,14 +140,14 @@ func TestLostPacketRanges(t *testing.T) {
 	})
 }
 
-func TestStartsWithTheLastKeyframe(t *testing.T) {
+func TestEncoderStartsWithItsLastKeyframe(t *testing.T) {
 	runFixture(t, func(b *fixture, n *node) {
 		n.publish(b.avSenders(0, 0))
 		b.until(5700 * ms)
 		id := n.start(func(o *recording.Options) { o.Auto = false })
 		b.until(7990 * ms)
 		m := n.finish(id, 1)
-		b.wantPart(m.Parts[0], []int{90, 150})
+		b.wantPart(m.Parts[0], []int{90, 115})
 		if got := m.Parts[0].Start; got != -700 || !m.Complete {
 			b.Errorf("got start %d ms and complete %v, want -700 and true", got, m.Complete)
 		}

@@ -1,11 +1,13 @@
 package recording_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/pion/rtp"
 
+	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -32,16 +34,17 @@ func TestMute(t *testing.T) {
 	})
 }
 
-// A recording starts at the last keyframe, but never includes muted media.
+// A resumed recording starts at the last keyframe, but never includes muted media.
 func TestMutedMediaIsNotRecorded(t *testing.T) {
 	runFixture(t, func(b *fixture, n *node) {
 		n.publish(b.avSenders(0, 4*second))
 		n.mute(second, sfu.Muted{Audio: true})
 		n.mute(2590*ms, sfu.Muted{})
 		b.until(2900 * ms)
-		id := n.start()
+		m, err := n.Resume(recording.Manifest{ID: strings.Repeat("a", 26), Room: room, Nodes: []string{"n0"}})
+		b.must(err)
 		b.until(5 * second)
-		b.wantPart(n.finish(id, 1).Parts[0], []int{60, 70})
+		b.wantPart(n.finish(m.ID, 1).Parts[0], []int{60, 70})
 	})
 }
 

@@ -20,7 +20,7 @@ func (a *Archive) Resume(previous Manifest) (Manifest, error) {
 	r.Series, r.Resumes = previous.SeriesID(), previous.ID
 	r.omit(fmt.Sprintf("the gap from the interruption of recording %s on node %s until %s",
 		previous.ID, previous.Nodes[len(previous.Nodes)-1], r.Started.UTC().Format(time.RFC3339)))
-	return a.start(r)
+	return a.start(r, 0)
 }
 
 // Latest returns this node's newest recording of a series.

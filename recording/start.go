@@ -19,22 +19,26 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Start starts recording a room from its last keyframe. It returns ErrNotLive,
+// Start starts recording a room, as recorder.Config.Announced describes. It returns ErrNotLive,
 // ErrRunning, ErrNoSpace, ErrDisk or ErrClosed if it cannot. It does not check Options.Compose;
 // see [Archive.CanCompose].
-func (a *Archive) Start(o Options) (Manifest, error) {
+func (a *Archive) Start(o Options) (Manifest, error) { return a.StartLate(o, 0) }
+
+// StartLate is like Start for an automatic recording whose publisher began some time ago. That
+// publisher is recorded from its beginning.
+func (a *Archive) StartLate(o Options, delay time.Duration) (Manifest, error) {
 	o.Layers = cmp.Or(o.Layers, BestLayer)
-	return a.start(a.newRecord(o))
+	return a.start(a.newRecord(o), delay)
 }
 
-func (a *Archive) start(r record) (Manifest, error) {
+func (a *Archive) start(r record, delay time.Duration) (Manifest, error) {
 	room, err := a.cfg.Rooms.Info(r.Room)
 	if err != nil || !slices.ContainsFunc(room.Publications, func(p sfu.PublicationInfo) bool {
 		return p.Live && (r.Publication == "" || p.Name == r.Publication)
 	}) {
 		return Manifest{}, ErrNotLive
 	}
-	_, err = a.startRecorder(r, nil)
+	_, err = a.startRecorder(r, nil, delay)
 	return r.Manifest, err
 }
 
@@ -71,8 +75,8 @@ func (o roomOwner) HasRoomLeft() bool {
 }
 
 // startRecorder creates an entry for r and starts its recorder. It returns ErrRunning
-// if an entry other than replaces is recording the same media.
-func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Recorder, err error) {
+// if an entry other than replaces is recording the same media. delay is as in StartLate.
+func (a *Archive) startRecorder(r record, replaces *entry, delay time.Duration) (rec *recorder.Recorder, err error) {
 	r.HasBackup = a.cfg.backsUp()
 	e := &entry{dir: filepath.Join(a.cfg.Dir, r.ID), record: r, since: time.Now(), holds: 1}
 	cfg := recorder.Config{
@@ -88,7 +92,10 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 		cfg.KeyframeInterval = composeKeyframeInterval
 	}
 	if r.Auto || r.Resumes != "" {
-		cfg.Since = e.since.Add(-lookBack)
+		cfg.Since = e.since.Add(-lookBack - delay)
+	}
+	if isFirst := r.Series == "" && len(r.Nodes) == 1; isFirst { // others overlap the media that they continue
+		cfg.Announced = e.since
 	}
 	if err := a.admit(e, replaces); err != nil {
 		return nil, err
@@ -297,7 +304,7 @@ func (a *Archive) rotate(ctx context.Context, e *entry) error {
 	old := a.table.recordOf(e)
 	r := a.newRecord(old.Options)
 	r.Series = old.SeriesID()
-	next, err := a.startRecorder(r, e)
+	next, err := a.startRecorder(r, e, 0)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (a *Archive) Continue(ctx context.Context, m Manifest) error {
 	}
 	r := record{Manifest: m, Tentative: true, Awaits: m.Nodes[len(m.Nodes)-1], Inherited: m.SharedWith}
 	r.State, r.Parts, r.Nodes = Recording, []Part{}, append(slices.Clip(m.Nodes), a.cfg.Node)
-	rec, err := a.startRecorder(r, nil)
+	rec, err := a.startRecorder(r, nil, 0)
 	if err != nil {
 		return err
 	}

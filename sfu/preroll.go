@@ -20,6 +20,14 @@ func (t *Track) First() uint64 {
 	return t.firstSeq
 }
 
+// AnswersKeyframeRequests reports whether the publisher accepts keyframe requests, and whether it
+// is known to answer them quickly.
+func (t *Track) AnswersKeyframeRequests() (accepts, isKnown bool) {
+	_, _, accepts = t.recv.requestState()
+	isKnown, _ = t.recv.responsiveness()
+	return accepts, isKnown
+}
+
 // maxLead limits how far before the requested time Before looks for a keyframe.
 const maxLead = 4 * time.Second
 

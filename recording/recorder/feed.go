@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/sluicemedia/sluice/egress"
@@ -73,6 +74,13 @@ func (f *feed) enqueue(e feedItem) {
 		f.size += len(e.packet.Payload)
 		f.account.SetRounded(f.size + len(f.waiting)*packetOverhead)
 	}
+}
+
+// hasPacket reports whether a queued packet matches.
+func (f *feed) hasPacket(match func(*egress.Packet) bool) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.waiting, func(e feedItem) bool { return e.packet != nil && match(e.packet) })
 }
 
 // take returns the queued items and whether later ones were dropped. It reuses spare as the new queue.

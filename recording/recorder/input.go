@@ -51,6 +51,8 @@ type input struct {
 	stale               bool         // frames were dropped for a slow disk, so drop until the next keyframe
 	lastKeyframeRequest time.Time
 	lastKeyframe        time.Time
+	skipBefore          time.Time // packets that arrived earlier are not recorded
+	answerDue           time.Time // see awaitsAnswer
 }
 
 // open starts recording a track from the time since, or from its last keyframe if since
@@ -72,6 +74,9 @@ func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, 
 	if in.fromStart && since.IsZero() { // a burst may hold several keyframes
 		since = o.Since
 	}
+	if in.midstream && offer.Kind == spool.Audio && since.Before(r.cfg.Announced) {
+		since = r.cfg.Announced // a converter would otherwise supply the earlier audio
+	}
 	var err error
 	in.asm, err = frames.New(in.config)
 	if err != nil {
@@ -86,6 +91,9 @@ func (r *Recorder) open(head spool.Head, track *sfu.Track, o *sfu.Offer, since, 
 		detach()
 		in.feed.account.Close()
 		in.incomplete.Close()
+	}
+	if in.midstream {
+		in.chooseStart(now)
 	}
 	in.pull(now)
 	return in, nil
@@ -116,6 +124,9 @@ func (in *input) attach(since time.Time) (detach func()) {
 // pull assembles frames from the queued packets, and requests a keyframe if one is
 // needed.
 func (in *input) pull(now time.Time) {
+	if in.awaitsAnswer(now) {
+		return
+	}
 	items, overflowed := in.feed.take(in.spare)
 	for _, e := range items {
 		if e.packet == nil {
@@ -125,7 +136,9 @@ func (in *input) pull(now time.Time) {
 			}
 			continue
 		}
-		in.push(e.packet)
+		if !e.packet.Arrived.Before(in.skipBefore) {
+			in.push(e.packet)
+		}
 	}
 	if overflowed { // the assembler would not notice a loss at the end or before a discontinuity
 		in.restart(now)
@@ -183,6 +196,9 @@ func (in *input) restart(now time.Time) {
 // close stops the input and leaves its remaining frames in in.run.
 func (in *input) close(now time.Time) {
 	in.stop()
+	if in.awaitsAnswer(now) {
+		in.answerDue = now
+	}
 	in.pull(now)
 	if in.track.Backlog() > 0 {
 		in.addHole(spool.Hole{Reason: spool.Loss}, now)

@@ -47,6 +47,9 @@ type Config struct {
 	AllLayers   bool          // record each simulcast layer separately instead of the best active one
 	Since       time.Time     // buffered audio that arrived after this time is included
 	Rejoin      time.Duration // how long to keep running without a publisher
+	// Announced, if not zero, is when the room was told of the recording. Of the publishers that were
+	// live before Since, nothing earlier is recorded, except for video that gets no keyframe on request.
+	Announced time.Time
 	// ReconnectWindow, if not nil, replaces Rejoin while it returns a longer time.
 	ReconnectWindow func() time.Duration
 	// KeyframeInterval, if positive, is the time without a keyframe after which one is requested.

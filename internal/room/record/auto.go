@@ -40,6 +40,9 @@ type autoRecorder struct {
 	retry *workset.Set // rooms to check after autoRetryInterval
 
 	waiters chan waiter
+
+	mu      sync.Mutex           // guards started
+	started map[string]time.Time // by room: the first start of a publication since its last check
 }
 
 // waiter asks for the automatic recording of a room to be started.
@@ -57,7 +60,7 @@ type checkRequest struct {
 func newAutoRecorder(cfg Config, requests *Requests, shares func() bool) *autoRecorder {
 	return &autoRecorder{
 		node: cfg.Node, requests: requests, publish: cfg.Publish, shares: shares, log: cfg.Archive.Log,
-		due: workset.New(), retry: workset.New(), waiters: make(chan waiter),
+		due: workset.New(), retry: workset.New(), waiters: make(chan waiter), started: make(map[string]time.Time),
 	}
 }
 
@@ -68,6 +71,27 @@ func (a *autoRecorder) apply(c cluster.Change) {
 	case c.Kind == cluster.OwnerChanged && c.Owner.Node == a.node.ID:
 		a.due.Add(c.Owner.Room)
 	}
+}
+
+func (a *autoRecorder) publicationStarted(room string) {
+	a.mu.Lock()
+	if a.started[room].IsZero() {
+		a.started[room] = time.Now()
+	}
+	a.mu.Unlock()
+	a.due.Add(room)
+}
+
+// takeDelay returns how long a new publication of a room has waited for this check, or 0 without one.
+func (a *autoRecorder) takeDelay(room string) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	started, ok := a.started[room]
+	if !ok {
+		return 0
+	}
+	delete(a.started, room)
+	return time.Since(started)
 }
 
 // recordingEnded schedules the room's next recording. After a client has stopped one,
@@ -160,6 +184,7 @@ func (a *autoRecorder) await(ctx context.Context, room string) {
 
 // reconcile starts or stops a room's automatic recording to match its settings.
 func (a *autoRecorder) reconcile(ctx context.Context, room string) error {
+	delay := a.takeDelay(room)
 	settings, registered := a.node.Registry.Room(room)
 	if registered && !settings.Record {
 		ctx, cancel := context.WithTimeout(ctx, autoStopTimeout)
@@ -172,7 +197,7 @@ func (a *autoRecorder) reconcile(ctx context.Context, room string) error {
 	if !settings.Record || !a.node.Owns(room) {
 		return nil
 	}
-	_, err := a.archive.Start(recording.Options{Room: room, Auto: true, Share: a.shares()})
+	_, err := a.archive.StartLate(recording.Options{Room: room, Auto: true, Share: a.shares()}, delay)
 	return startFailure(err)
 }
 

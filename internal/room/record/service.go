@@ -125,7 +125,7 @@ func (s *Service) Apply(c cluster.Change) {
 
 // PublicationStarted starts the room's automatic or interrupted recording, if it has one.
 // It does not block.
-func (s *Service) PublicationStarted(room string) { s.auto.due.Add(room) }
+func (s *Service) PublicationStarted(room string) { s.auto.publicationStarted(room) }
 
 // AwaitRecorders returns once the room's recordings receive its live tracks, or when ctx is done.
 // If a publication has just started, that includes the automatic recording that it causes.

@@ -31,7 +31,7 @@ func TestE2EConverterFails(t *testing.T) {
 		t.Run(fault.name, func(t *testing.T) {
 			t.Parallel()
 			o := fault.inject(t)
-			// A recording starts at the last keyframe, which must follow the outage.
+			// A recording's video starts at the last keyframe, which must follow the outage.
 			awaitAudio(t, o.listener, 2*time.Second)
 			harness.Request(t, 201, "POST", o.node.URL+"/v1/rooms/demo/recordings", "{}")
 			awaitAudio(t, o.listener, 6*time.Second)
