@@ -3293,7 +3293,7 @@ components:
               frames: { type: integer, description: Frames that arrived but were unusable without the lost packets. }
               reason:
                 type: string
-                enum: [muted, off-air, paused, jump, loss, no-keyframe, disk, moved, killed, damaged]
+                enum: [muted, off-air, paused, jump, loss, no-keyframe, disk, moved, killed, damaged, dropped-track]
                 description: "`muted`, `off-air`, `paused` and `jump` are not faults. Loss before the first or after the last packet of a session cannot be detected."
                 x-enumDescriptions:
                   muted: "A moderator had muted the track."
@@ -3306,6 +3306,7 @@ components:
                   moved: "Neither node had the packets when the room moved."
                   killed: "The node was killed at this point; the file ends, so `ms` may be 0."
                   damaged: "Data read back from the disk was corrupt."
+                  dropped-track: "The encoder or camera had a further track of this kind, which the node does not take. The recorded track has no gap for that."
         sync: { type: string, enum: [reports, arrival], description: "How audio and video were synchronized: by the publisher's sender reports, or by packet arrival." }
         av_offset_ms: { type: integer, description: How much later the video arrived than the audio. The file compensates for it. }
         missing_unlisted: { type: integer, description: "Number of gaps beyond the first 5,000." }

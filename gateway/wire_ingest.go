@@ -28,7 +28,7 @@ func openIngest(g *Gateway) (feature, error) {
 		return feature{}, err
 	}
 	g.ingest = ingest.New(ingest.Config{
-		AwaitRecorders: g.record.AwaitRecorders, MarkAudioLoss: g.record.Archive.MarkAudioLoss,
+		AwaitRecorders: g.record.AwaitRecorders, MarkAudioLoss: g.record.Archive.MarkAudioLoss, MarkDroppedTrack: g.record.Archive.MarkDroppedTrack,
 
 		Stages: g.stages(), RPC: g.rpc, Rooms: g.sfu, Sessions: g.media.Sessions, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
 		Memory: g.memory, AudioBitrate: bitrate, OriginalAudio: g.cfg.IngestAudio != "opus", RepairBFrames: g.cfg.RepairBFrames, Log: g.log,

@@ -143,6 +143,13 @@ func (a *Archive) MarkAudioLoss(room, publication, session string, intact *sfu.T
 	}
 }
 
+// MarkDroppedTrack calls [recorder.Recorder.MarkDroppedTrack] for the running recordings of a room.
+func (a *Archive) MarkDroppedTrack(room, publication, session, kind string) {
+	for _, r := range a.recordersOf(room) {
+		r.MarkDroppedTrack(publication, session, kind)
+	}
+}
+
 func (a *Archive) recordersOf(room string) (recorders []*recorder.Recorder) {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()

@@ -46,6 +46,8 @@ type Frame struct {
 	Key bool
 	// Announced is what an Announcer has reported at this frame. A Reader need not set it.
 	Announced Tracks
+	// Dropped is what a Selector has reported at this frame. A Reader need not set it.
+	Dropped Tracks
 	// Packets is what a Counter has reported at this frame. A Reader need not set it.
 	Packets Packets
 	// Data is laid out as in frames.Frame. AAC has no ADTS header. Nobody modifies it, and only a
@@ -96,6 +98,12 @@ type Tracks struct{ Audio, Video bool }
 type Announcer interface {
 	// Announced is called after Read, by the same goroutine.
 	Announced() Tracks
+}
+
+// Selector is implemented by a Reader whose peer may have more tracks than Read returns.
+type Selector interface {
+	// Dropped returns the kinds of those that were left out. It is called after Read, by the same goroutine.
+	Dropped() Tracks
 }
 
 // Packets holds the totals of a connection, as in sfu.PacketCounts.

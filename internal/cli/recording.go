@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/printable"
 	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/recording/spool"
 )
 
 // recordingCmd holds the subcommands of `sluice recording`.
@@ -143,6 +144,9 @@ func describePart(out *strings.Builder, p *recording.Part) {
 	}
 	for _, g := range p.Missing {
 		kind, reason := printable.String(g.Kind), printable.String(string(g.Reason))
+		if g.Reason == spool.DroppedTrack {
+			kind = "second " + kind + " track"
+		}
 		if g.At+g.Length >= p.Duration {
 			fmt.Fprintf(out, "  at %s: no more %s (%s)\n", millis(g.At), kind, reason)
 		} else {

@@ -44,6 +44,7 @@ func assemble(files []*spool.File, torn spool.Reason) *assembly {
 	a.describeSync(audio, video)
 	a.addTrack(video, a.findGaps(spool.Video, video, idleVideo))
 	a.addTrack(audio, a.findGaps(spool.Audio, audio, idleAudio))
+	a.addDroppedTracks(files)
 	slices.SortStableFunc(a.part.Missing, func(a, b Gap) int { return cmp.Compare(a.At, b.At) })
 	if n := len(a.part.Missing); n > maxListed {
 		a.part.Missing, a.part.Unlisted = slices.Clone(a.part.Missing[:maxListed]), n-maxListed
@@ -53,7 +54,7 @@ func assemble(files []*spool.File, torn spool.Reason) *assembly {
 
 func milliseconds(d time.Duration) int64 { return d.Round(time.Millisecond).Milliseconds() }
 
-// partition returns the segments that have frames, and the holes of the others.
+// partition returns the segments that have frames, and the holes of the others, except for dropped tracks.
 func partition(all []*segment) (segments []*segment, idle []spool.Hole) {
 	for _, s := range all {
 		if len(s.samples) > 0 {
@@ -62,7 +63,7 @@ func partition(all []*segment) (segments []*segment, idle []spool.Hole) {
 			idle = append(idle, s.Holes...)
 		}
 	}
-	return segments, idle
+	return segments, slices.DeleteFunc(idle, isDroppedTrack)
 }
 
 // describeSync sets Sync to the method that synchronized most of the part's samples,

@@ -132,6 +132,30 @@ func (a *assembly) addGaps(kind string, from, to time.Duration, holes []spool.Ho
 	}
 }
 
+func isDroppedTrack(h spool.Hole) bool { return h.Reason == spool.DroppedTrack }
+
+// addDroppedTracks lists each kind of dropped track, from its first report to the end of the last session that had one.
+func (a *assembly) addDroppedTracks(files []*spool.File) {
+	for _, kind := range []string{spool.Video, spool.Audio} {
+		from, to := a.end, a.begin
+		sessions := make(map[string]bool)
+		for _, f := range files {
+			for _, s := range f.Streams {
+				if i := slices.IndexFunc(s.Holes, isDroppedTrack); i >= 0 && s.Kind == kind {
+					from = min(from, max(s.Holes[i].Wall, a.begin))
+					sessions[f.Session] = true
+				}
+			}
+			if sessions[f.Session] {
+				to = max(to, min(bundleOf(f).to, a.end))
+			}
+		}
+		if len(sessions) > 0 {
+			a.addGaps(kind, from, to, []spool.Hole{{Reason: spool.DroppedTrack}})
+		}
+	}
+}
+
 func (g *Gap) add(h spool.Hole) {
 	g.Frames += h.Frames
 	for _, r := range h.Packets {

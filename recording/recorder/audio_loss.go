@@ -3,15 +3,14 @@ package recorder
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/spool"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// maxAudioLosses limits the reports that wait for the recorder's goroutine.
-const maxAudioLosses = 256
+// maxReports limits the reports of each type that wait for the recorder's goroutine.
+const maxReports = 256
 
 var errLateAudio = errors.New("the last audio is missing, because the node did not convert it in time")
 
@@ -36,8 +35,7 @@ func (r *Recorder) MarkAudioLoss(publication, session string, intact *sfu.Track)
 
 // addAudioLoss adds a hole to each file that lacks the audio, and keeps the cause for the result.
 func (r *Recorder) addAudioLoss(l audioLoss, now time.Time) {
-	room, _ := r.cfg.Rooms.Info(r.cfg.Room) // a room that has ended mutes nothing
-	if slices.ContainsFunc(room.Publications, func(p sfu.PublicationInfo) bool { return p.Name == l.publication && p.Muted.Audio }) {
+	if r.isMuted(l.publication, spool.Audio) {
 		return
 	}
 	lost := l.intact == nil // a session that sends nothing else is not live, and has no file

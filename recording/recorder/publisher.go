@@ -16,11 +16,12 @@ type publisher struct {
 	head         spool.Head
 	writer       *spool.Writer
 	audio, video *input
-	next         *input // replaces video once it has a frame
-	lostStream   int    // ID of the stream that has the holes of audio without a track, or 0
-	hadOriginal  bool   // audio reads the original
-	written      bool   // a frame was passed to the disk
-	missed       bool   // a frame that should have been recorded was lost
+	next         *input   // replaces video once it has a frame
+	lostStream   int      // ID of the stream that has the holes of audio without a track, or 0
+	hadOriginal  bool     // audio reads the original
+	written      bool     // a frame was passed to the disk
+	missed       bool     // a frame that should have been recorded was lost
+	droppedKinds []string // see addDroppedTrack
 }
 
 // follow updates the inputs to the session's current tracks.

@@ -89,7 +89,8 @@ type Recorder struct {
 	done     chan struct{}
 	isLive   atomic.Bool
 
-	audioLosses chan audioLoss
+	audioLosses   chan audioLoss
+	droppedTracks chan droppedTrack
 
 	// Owned by the run goroutine.
 	publishers map[spool.Head]*publisher
@@ -116,8 +117,8 @@ func Start(cfg Config) (*Recorder, error) {
 	now, account := time.Now(), cfg.Memory.OpenRoom(cfg.Room, memory.Queues)
 	r := &Recorder{
 		cfg: cfg, epoch: now, lastLive: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg, account), publishers: make(map[spool.Head]*publisher),
-		opened: make(map[streamKey]bool), refresh: make(chan chan struct{}), audioLosses: make(chan audioLoss, maxAudioLosses),
-		stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
+		opened: make(map[streamKey]bool), refresh: make(chan chan struct{}), audioLosses: make(chan audioLoss, maxReports),
+		stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}), droppedTracks: make(chan droppedTrack, maxReports),
 	}
 	r.reconcile(now)
 	go r.run() // Wait waits for it
@@ -181,6 +182,8 @@ func (r *Recorder) run() {
 			close(refreshed)
 		case loss := <-r.audioLosses:
 			r.addAudioLoss(loss, time.Now())
+		case track := <-r.droppedTracks:
+			r.addDroppedTrack(track, time.Now())
 		case <-step.C:
 			now := time.Now()
 			if r.step(now) {

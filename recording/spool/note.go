@@ -63,6 +63,8 @@ const (
 	Moved      Reason = "moved"       // neither node recorded it while the room moved
 	Killed     Reason = "killed"      // the node was killed
 	Damaged    Reason = "damaged"     // the data on disk is corrupt
+	// DroppedTrack is no gap in a recorded track: the publisher had a further one, which the node does not take.
+	DroppedTrack Reason = "dropped-track"
 )
 
 // Harmless reports whether there was nothing to record, so that the recording is still

@@ -22,6 +22,7 @@ var maxLead = map[string]time.Duration{bridge.RTMP: 2 * time.Second, bridge.RTSP
 func copyFrames(ctx context.Context, r *meteredReader, protocol string, repair clockRepair, write func(bridge.Frame), log *slog.Logger) error {
 	defer r.Release()
 	announcer, _ := r.Reader.(bridge.Announcer)
+	selector, _ := r.Reader.(bridge.Selector)
 	counter, _ := r.Reader.(bridge.Counter)
 	var sets parameterSets
 	var setsSize int // as charged
@@ -59,6 +60,9 @@ func copyFrames(ctx context.Context, r *meteredReader, protocol string, repair c
 		}
 		if announcer != nil {
 			f.Announced = announcer.Announced()
+		}
+		if selector != nil {
+			f.Dropped = selector.Dropped()
 		}
 		if counter != nil {
 			f.Packets = counter.Packets()

@@ -48,6 +48,7 @@ type media struct {
 	loggedAudio   bool      // that it is not supported
 	loggedDrop    bool      // see logDroppedAudio
 	lossReported  time.Time // see reportAudioLoss
+	dropReported  time.Time // see reportDroppedTracks
 	badAudio      atomic.Bool
 	needsFFmpeg   atomic.Bool // the audio is lost only because ffmpeg is missing
 	conversion    conversion

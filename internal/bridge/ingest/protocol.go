@@ -31,6 +31,7 @@ type frameMessage struct {
 	Format     *bridge.Format // only if it differs from the track's previous one
 	Video, Key bool
 	Announced  bridge.Tracks
+	Dropped    bridge.Tracks
 	Packets    bridge.Packets
 	PTS, DTS   time.Duration
 	Data       []byte
@@ -51,7 +52,7 @@ type notice struct {
 type formats map[bool]*bridge.Format
 
 func (last formats) pack(f bridge.Frame) frameMessage {
-	m := frameMessage{Video: f.Format.Video, Key: f.Key, Announced: f.Announced, Packets: f.Packets, PTS: f.PTS, DTS: f.DTS, Data: f.Data}
+	m := frameMessage{Video: f.Format.Video, Key: f.Key, Announced: f.Announced, Dropped: f.Dropped, Packets: f.Packets, PTS: f.PTS, DTS: f.DTS, Data: f.Data}
 	if last[m.Video] != f.Format {
 		last[m.Video], m.Format = f.Format, f.Format
 	}
@@ -63,5 +64,5 @@ func (last formats) unpack(m frameMessage) bridge.Frame {
 	if m.Format != nil {
 		last[m.Video] = m.Format
 	}
-	return bridge.Frame{Format: last[m.Video], Key: m.Key, Announced: m.Announced, Packets: m.Packets, PTS: m.PTS, DTS: m.DTS, Data: m.Data}
+	return bridge.Frame{Format: last[m.Video], Key: m.Key, Announced: m.Announced, Dropped: m.Dropped, Packets: m.Packets, PTS: m.PTS, DTS: m.DTS, Data: m.Data}
 }

@@ -192,6 +192,7 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 		p.media.keepEarlyAudio(f)
 		return nil
 	}
+	p.media.reportDroppedTracks(f.Dropped)
 	if f.Format.Video && len(f.Data) > 0 {
 		if err := p.media.writeVideo(f); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 // recorderWait is the longest that a slow disk delays a new track.
 const recorderWait = 2 * time.Second
 
-// lossInterval is the least time between two reports of lost audio.
+// lossInterval is the least time between two reports of lost audio, or of dropped tracks.
 const lossInterval = 250 * time.Millisecond
 
 // reportAudioLoss tells the room's recordings that a frame of audio has reached no track but intact,
@@ -27,6 +27,24 @@ func (m *media) reportAudioLoss(intact *track) {
 		t = intact.track
 	}
 	m.cfg.MarkAudioLoss(m.labels.Room, m.labels.Publication, m.session, t)
+}
+
+// reportDroppedTracks tells the room's recordings of the tracks that the stream's reader leaves out. It
+// repeats that for the recordings that start later.
+func (m *media) reportDroppedTracks(dropped bridge.Tracks) {
+	if dropped == (bridge.Tracks{}) || m.claim == nil || time.Since(m.dropReported) < lossInterval {
+		return
+	}
+	if m.dropReported.IsZero() {
+		m.cfg.Log.Warn("a further track of the stream is neither played nor stored; send it as its own publication",
+			"room", m.labels.Room, "publication", m.labels.Publication, "audio", dropped.Audio, "video", dropped.Video)
+	}
+	m.dropReported = time.Now()
+	for kind, isDropped := range map[string]bool{"audio": dropped.Audio, "video": dropped.Video} {
+		if isDropped && m.cfg.MarkDroppedTrack != nil {
+			m.cfg.MarkDroppedTrack(m.labels.Room, m.labels.Publication, m.session, kind)
+		}
+	}
 }
 
 // awaitRecorders holds the stream after the first frame of a track, until the room's recordings

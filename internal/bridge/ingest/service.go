@@ -40,6 +40,8 @@ type Config struct {
 	AwaitRecorders func(ctx context.Context, room string, started bool)
 	// MarkAudioLoss is recording.Archive.MarkAudioLoss. It may be nil.
 	MarkAudioLoss func(room, publication, session string, intact *sfu.Track)
+	// MarkDroppedTrack is recording.Archive.MarkDroppedTrack. It may be nil.
+	MarkDroppedTrack func(room, publication, session, kind string)
 
 	AudioBitrate  int  // of converted audio, in bit/s
 	OriginalAudio bool // AAC is kept, and converted only on demand

@@ -30,6 +30,7 @@ var (
 	_ bridge.Batcher   = (*reader)(nil)
 	_ bridge.Explainer = (*reader)(nil)
 	_ bridge.Recycler  = (*reader)(nil)
+	_ bridge.Selector  = (*reader)(nil)
 )
 
 // Read treats a peer that sends messages but no frames as silent.
@@ -70,6 +71,11 @@ const connectionSize = 3 * bufferSize
 // Announced implements bridge.Announcer, by the sequence headers.
 func (r *reader) Announced() bridge.Tracks {
 	return bridge.Tracks{Audio: r.audio.format != nil || r.namedAudio, Video: r.video.format != nil}
+}
+
+// Dropped implements bridge.Selector.
+func (r *reader) Dropped() bridge.Tracks {
+	return bridge.Tracks{Audio: r.audio.hasDropped, Video: r.video.hasDropped}
 }
 
 // batchInterval is how much later the sound of an unwatched stream's first viewer can start.

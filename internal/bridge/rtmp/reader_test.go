@@ -229,6 +229,19 @@ func TestMetadataAnnouncesAudio(t *testing.T) {
 	}
 }
 
+func TestDroppedTracks(t *testing.T) {
+	for name, c := range tagCases {
+		var r reader
+		for body := range strings.SplitSeq(c.bodies, ",") {
+			_, _ = r.decode(message{kind: c.kind, body: data(body)}) // TestTags checks the result
+		}
+		want := bridge.Tracks{Audio: name == "AAC tracks", Video: slices.Contains([]string{"one track", "many tracks", "many codecs"}, name)}
+		if got := r.Dropped(); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}
+
 func TestADTSCorrectsTheSequenceHeader(t *testing.T) {
 	var a audioTrack
 	must(a.decode([]byte("\xaf\x00\x12\x10")))

@@ -34,6 +34,8 @@ type tag struct {
 	codec  string
 	packet int
 	track  int
+
+	hasOthers bool // the message also has other tracks
 }
 
 // readEnhanced reads an Enhanced RTMP header after its first byte, which has the packet type.
@@ -62,6 +64,7 @@ func (t *tag) readEnhanced(packet, multitrack int, codecs map[string]string) {
 		if first || layout == manyCodecs {
 			codec = codecs[string(c.bytes(4))]
 		}
+		t.hasOthers = !first
 		id := c.number(1)
 		size := len(c.rest)
 		if layout != oneTrack {
@@ -80,6 +83,8 @@ type track struct {
 	id     int
 	codec  string         // as the tags state it
 	format *bridge.Format // nil until known
+
+	hasDropped bool // a frame of another track
 }
 
 // selects reports whether a tag has a payload for the track with the lowest ID so far. It forgets
@@ -90,7 +95,10 @@ func (t *track) selects(g *tag) (bool, error) {
 		return false, malformed("truncated audio or video message")
 	case g.packet == packetHeader && len(g.rest) > maxHeaderSize:
 		return false, malformed("a sequence header is larger than %d KiB", maxHeaderSize>>10)
-	case t.seen && g.track > t.id, g.packet != packetHeader && g.packet != packetFrame:
+	case t.seen && g.track > t.id:
+		t.hasDropped = t.hasDropped || g.packet == packetFrame
+		return false, nil
+	case g.packet != packetHeader && g.packet != packetFrame:
 		return false, nil
 	case g.codec == "":
 		g.codec = unknownCodec
@@ -98,6 +106,7 @@ func (t *track) selects(g *tag) (bool, error) {
 	if g.track != t.id || g.codec != t.codec {
 		*t = track{seen: true, id: g.track, codec: g.codec}
 	}
+	t.hasDropped = t.hasDropped || g.hasOthers && g.packet == packetFrame
 	return len(g.rest) > 0, nil
 }
 

@@ -67,6 +67,7 @@ func parseDescription(requested *base.URL, res *base.Response) (tracks []*track,
 			if t.name == transportStreamName {
 				return []*track{t}, aggregate, nil
 			}
+			t.hasOthers = slices.ContainsFunc(sections, func(m *sdpSection) bool { return m.kind == kind && m != t.section })
 			tracks = append(tracks, t)
 		}
 	}

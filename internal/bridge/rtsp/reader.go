@@ -55,6 +55,7 @@ var (
 	_ bridge.Batcher   = (*reader)(nil)
 	_ bridge.Counter   = (*reader)(nil)
 	_ bridge.Diagnoser = (*reader)(nil)
+	_ bridge.Selector  = (*reader)(nil)
 )
 
 func newReader(c *client, tracks []*track) *reader {
@@ -103,6 +104,21 @@ func (r *reader) Announced() bridge.Tracks {
 		return s.Announced()
 	}
 	return bridge.Tracks{Audio: !r.tracks[len(r.tracks)-1].video, Video: r.tracks[0].video}
+}
+
+// Dropped implements bridge.Selector, by the SDP.
+func (r *reader) Dropped() (kinds bridge.Tracks) {
+	if s, ok := r.tracks[0].depacketizer.(*transportStream); ok {
+		return s.Dropped()
+	}
+	for _, t := range r.tracks {
+		if t.video {
+			kinds.Video = t.hasOthers
+		} else {
+			kinds.Audio = t.hasOthers
+		}
+	}
+	return kinds
 }
 
 // Packets implements bridge.Counter.

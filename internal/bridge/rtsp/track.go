@@ -29,6 +29,7 @@ type track struct {
 	held         bridge.Frame // with its stamp as PTS; see decodingOrder.awaitsNext
 	size         int          // of the packets with the current timestamp, in bytes
 	ended        bool         // the server has sent BYE
+	hasOthers    bool         // the SDP has further tracks of this kind, which are not played
 
 	announcedType uint8
 	confirmed     bool // a packet has had announcedType

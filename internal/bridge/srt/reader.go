@@ -22,6 +22,7 @@ type reader struct {
 var (
 	_ bridge.Announcer = (*reader)(nil)
 	_ bridge.Counter   = (*reader)(nil)
+	_ bridge.Selector  = (*reader)(nil)
 )
 
 func (r *reader) Read() (bridge.Frame, error) {
@@ -54,6 +55,9 @@ func (r *reader) Read() (bridge.Frame, error) {
 
 // Announced implements bridge.Announcer, by the program map.
 func (r *reader) Announced() bridge.Tracks { return r.demuxer.Announced() }
+
+// Dropped implements bridge.Selector.
+func (r *reader) Dropped() bridge.Tracks { return r.demuxer.Dropped() }
 
 // Packets implements bridge.Counter.
 func (r *reader) Packets() bridge.Packets {

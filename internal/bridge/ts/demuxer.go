@@ -40,6 +40,8 @@ type Demuxer struct {
 	program, pmtPID uint16
 	tracks          []*track
 	unknown         []uint16 // the PIDs of unknown type, if the program has no video track
+	listed          []stream // the audio and video of the program map, selected or not
+	dropped         bridge.Tracks
 
 	clock  mpegts.TimeDecoder // shared, so that both tracks wrap alike
 	frames []bridge.Frame
@@ -68,6 +70,11 @@ type packet struct {
 // startsVideo reports whether a PES packet with the stream ID of video begins (table 2-22).
 func (p packet) startsVideo() bool {
 	return p.start && len(p.payload) > 3 && string(p.payload[:3]) == startCode && p.payload[3]&0xf0 == 0xe0
+}
+
+// startsAudio is like startsVideo for MPEG audio, AAC and G.711.
+func (p packet) startsAudio() bool {
+	return p.start && len(p.payload) > 3 && string(p.payload[:3]) == startCode && p.payload[3]&0xe0 == 0xc0
 }
 
 // Write takes the next bytes of the stream. The caller then calls Next until it has no frame.
@@ -115,6 +122,9 @@ func (d *Demuxer) Announced() (kinds bridge.Tracks) {
 	return kinds
 }
 
+// Dropped returns the kinds of the other tracks, of any program, whose packets have arrived.
+func (d *Demuxer) Dropped() bridge.Tracks { return d.dropped }
+
 // Next removes and returns the oldest complete frame.
 func (d *Demuxer) Next() (f bridge.Frame, ok bool) {
 	if len(d.frames) == 0 {
@@ -145,12 +155,30 @@ func (d *Demuxer) route(b []byte) {
 	case d.tracks == nil:
 		d.early.Append(b, min(d.early.Len(), bridge.BlockSize))
 	case ok:
+		isSelected := false
 		for _, t := range d.tracks {
 			if t.pid == p.pid {
+				isSelected = true
 				t.write(p)
 			}
 		}
+		if !isSelected {
+			d.drop(p)
+		}
 	}
+}
+
+// drop notes the kind of a packet that belongs to no selected track. Only the program map reveals
+// the kind of private data, such as Opus and AC-3.
+func (d *Demuxer) drop(p packet) {
+	isAudio := p.startsAudio()
+	isVideo := p.startsVideo()
+	if i := slices.IndexFunc(d.listed, func(s stream) bool { return s.pid == p.pid }); i >= 0 {
+		isVideo = d.listed[i].video
+		isAudio = !isVideo
+	}
+	d.dropped.Audio = d.dropped.Audio || isAudio
+	d.dropped.Video = d.dropped.Video || isVideo
 }
 
 // parsePacket is not ok for a packet that is damaged, scrambled or empty (section 2.4.3.2).

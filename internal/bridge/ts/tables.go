@@ -77,6 +77,7 @@ func (d *Demuxer) readPMT(b []byte) {
 	}
 	var tracks []*track
 	d.unknown = nil
+	d.listed = d.listed[:0]
 	for b = b[min(12+readLength(b[10:]), len(b)):]; len(b) >= 5; {
 		n := min(5+readLength(b[3:]), len(b))
 		s := describe(b[0], b[5:n])
@@ -86,6 +87,8 @@ func (d *Demuxer) readPMT(b []byte) {
 			if i := slices.IndexFunc(d.tracks, func(t *track) bool { return t.pid == s.pid && t.codec == unknownVideo }); i >= 0 {
 				s = d.tracks[i].stream
 			}
+		} else {
+			d.listed = append(d.listed, s)
 		}
 		if s.isSupported() {
 			tracks = slices.DeleteFunc(tracks, func(t *track) bool { return t.video == s.video && !t.isSupported() })

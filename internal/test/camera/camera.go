@@ -31,6 +31,7 @@ type Config struct {
 	Basic          bool   // Basic authentication instead
 	RefusedPath    string // a path that gets the response to a wrong password
 	Audio          bool   // also send PCMU
+	SecondAudio    bool   // and that once more, as another track
 	// FirstKeyframe is the time from Start before which there are only other frames.
 	FirstKeyframe time.Duration
 	// Burst, if set, makes the stream wait for its first client, and begin with that much at once.
@@ -73,6 +74,9 @@ func Start(t testing.TB, l net.Listener, cfg Config) *Camera {
 	if cfg.Audio {
 		pcmu := &format.G711{MULaw: true, SampleRate: 8000, ChannelCount: 1}
 		medias = append(medias, &description.Media{Type: description.MediaTypeAudio, Formats: []format.Format{pcmu}})
+	}
+	if cfg.SecondAudio {
+		medias = append(medias, new(*medias[1]))
 	}
 	c.stream = &gortsplib.ServerStream{Server: server, Desc: &description.Session{Medias: medias}}
 	if err := server.Start(); err != nil {
@@ -132,7 +136,7 @@ func (c *Camera) send(medias []*description.Media, stop <-chan struct{}) {
 			slice = []byte{0x65, 0x88}
 		}
 		filler := bytes.Repeat([]byte{0x80 | byte(n)}, 320)
-		payloads := [][]byte{append(slice, filler...), filler}
+		payloads := [][]byte{append(slice, filler...), filler, filler}
 		for i, m := range medias {
 			ticks := uint32(m.Formats[0].ClockRate() / int(time.Second/FrameInterval))
 			// The timestamps wrap after two seconds.

@@ -27,6 +27,7 @@ const FAULTS = {
   damaged: 'Damaged on the disk',
   moved: 'The room moved to another node',
   'no-keyframe': 'Waiting for a keyframe',
+  'dropped-track': 'A further track was not recorded',
 };
 
 /** Messages for unintended end causes. @type {Record<string, string>} */

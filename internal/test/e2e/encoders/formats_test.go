@@ -97,3 +97,34 @@ func TestE2EUnusableVideo(t *testing.T) {
 		}
 	}
 }
+
+func TestE2EDroppedTrackIsListed(t *testing.T) {
+	t.Parallel()
+	ffmpeg := gatewaytest.FFmpegs(t)[1] // the older one has no multitrack FLV
+	for _, c := range []struct{ protocol, tracks, kind string }{
+		{"srt", "-map 1 -c:a aac", "audio"},
+		{"srt", "-map 1 -c:a libopus", "audio"},
+		{"srt", "-map 0 -c:a aac", "video"},
+		{"rtmp", "-map 1 -c:a aac", "audio"},
+	} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			t.Parallel()
+			n := startNode(t, "off")
+			api := fixture.RecordingClient{T: t, Node: n}
+			api.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"auto"}`)
+			publish(t, n, ffmpeg, c.protocol, "-map 0 -map 1 "+c.tracks+" -c:v libx264 -preset ultrafast -g 30")
+			api.Await("media", func(list []fixture.RecordingJSON) bool { return len(list) > 0 && list[0].Bytes > 100_000 })
+			api.Do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
+			got := api.Await("the end", fixture.AllEnded)[0]
+			var kinds []string
+			for _, gap := range got.Parts[0].Missing {
+				if gap.Reason == "dropped-track" {
+					kinds = append(kinds, gap.Kind)
+				}
+			}
+			if got.Complete || len(kinds) != 1 || kinds[0] != c.kind {
+				t.Errorf("got complete = %t and the gaps %+v, want a dropped track of %s", got.Complete, got.Parts[0].Missing, c.kind)
+			}
+		})
+	}
+}

@@ -14,17 +14,23 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
-// wantAudioLoss ends the room's recording, and checks its gaps in whole seconds.
-func wantAudioLoss(r fixture.Room, lost bool, want ...string) {
+// recordedGaps ends the room's recording, and returns it with its gaps in whole seconds.
+func recordedGaps(r fixture.Room) (got fixture.RecordingJSON, gaps []string) {
 	r.T.Helper()
 	r.Set(`{"record":"off"}`)
-	got := fixture.RecordingClient{T: r.T, Node: r.Node, Token: "record-key-1"}.Await("the recording is finished", fixture.AllEnded)[0]
-	var gaps []string
+	got = fixture.RecordingClient{T: r.T, Node: r.Node, Token: "record-key-1"}.Await("the recording is finished", fixture.AllEnded)[0]
 	for _, part := range got.Parts {
 		for _, g := range part.Missing {
 			gaps = append(gaps, fmt.Sprintf("%s %s %d+%d", g.Kind, g.Reason, (g.At+500)/1000, (g.Length+500)/1000))
 		}
 	}
+	return got, gaps
+}
+
+// wantAudioLoss ends the room's recording, and checks its gaps.
+func wantAudioLoss(r fixture.Room, lost bool, want ...string) {
+	r.T.Helper()
+	got, gaps := recordedGaps(r)
 	if got.Complete == lost || strings.Contains(fmt.Sprint(got.Omitted), "audio-codec") != lost || !slices.Equal(gaps, want) {
 		r.T.Errorf("got complete = %t, omitted %q and the gaps %q, want complete = %t and %q", got.Complete, got.Omitted, gaps, !lost, want)
 	}
@@ -97,6 +103,41 @@ func TestRecordingReportsUnsupportedAudio(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sim.Run(t, func(t *testing.T) { test(fixture.StartRoom(t, fixture.WithRecording, fixture.WithDialLoopback)) })
+		})
+	}
+}
+
+func TestRecordingReportsASecondAudioTrack(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		isSent, isMuted bool
+		gaps            []string
+	}{
+		"one track":  {},
+		"two tracks": {isSent: true, gaps: []string{"audio dropped-track 0+4"}},
+		"muted":      {isSent: true, isMuted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.Run(t, func(t *testing.T) {
+				r := fixture.StartRoom(t, fixture.WithRecording, fixture.WithDialLoopback)
+				l, err := sim.ClientEnv(t).ListenTCP("127.0.0.1:0")
+				if err != nil {
+					t.Fatal(err)
+				}
+				device := camera.Start(t, l, camera.Config{Audio: true, SecondAudio: c.isSent})
+				r.Call("", "PUT", "/v1/rooms/demo/sources/camera", admin, `{"url":"`+device.URL+`"}`)
+				time.Sleep(4 * time.Second)
+				if c.isMuted {
+					r.Call("", "POST", "/v1/rooms/demo/mute", "moderate-key", `{"audio":true}`)
+				}
+				r.Set(`{"record":"auto"}`)
+				time.Sleep(4 * time.Second)
+				got, gaps := recordedGaps(r)
+				gaps = slices.DeleteFunc(gaps, func(gap string) bool { return strings.Contains(gap, "muted") })
+				if isComplete := c.gaps == nil; got.Complete != isComplete || !slices.Equal(gaps, c.gaps) {
+					t.Errorf("got complete = %t and the gaps %q, want %t and %q", got.Complete, gaps, isComplete, c.gaps)
+				}
+			})
 		})
 	}
 }
