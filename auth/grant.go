@@ -2,6 +2,7 @@ package auth
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +67,8 @@ type Grants struct {
 	Expires time.Time
 	// Lineage is Claims.Lineage of a token from an Issuer.
 	Lineage json.RawMessage
+	// Signer names the key that verified a JWT of the operator.
+	Signer Signer
 
 	all    bool
 	rules  []rule
@@ -87,6 +90,12 @@ func Everything() Grants { return Grants{all: true} }
 // true. Allows calls barred on every check. It replaces the function of an earlier Barring.
 func (g Grants) Barring(barred func(room string) bool) Grants {
 	g.barred = barred
+	return g
+}
+
+// Union returns g with the permissions of other added.
+func (g Grants) Union(other Grants) Grants {
+	g.rules = slices.Concat(g.rules, other.rules)
 	return g
 }
 

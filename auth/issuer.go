@@ -3,8 +3,6 @@ package auth
 import (
 	"context"
 	"time"
-
-	"github.com/golang-jwt/jwt/v5"
 )
 
 // MaxRoomLife is the longest lifetime of a room token.
@@ -50,13 +48,13 @@ func (i *Issuer) Mint(c Claims) (string, Grants, error) {
 
 // Verify returns the grants of a token from Mint.
 func (i *Issuer) Verify(_ context.Context, token string) (Grants, error) {
-	return verifyJWT(token, &i.policy, func(kid, alg string) ([]jwt.VerificationKey, error) {
+	return verifyJWT(token, &i.policy, func(kid, alg string) ([]key, error) {
 		if alg != hs256 {
 			return nil, ErrInvalid
 		}
 		for _, k := range i.keys() {
 			if k.ID == kid && k.usable(time.Now()) {
-				return []jwt.VerificationKey{k.Secret}, nil
+				return []key{{alg: hs256, public: k.Secret}}, nil
 			}
 		}
 		return nil, ErrInvalid

@@ -6,12 +6,11 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/golang-jwt/jwt/v5"
 )
 
 // Timing of key set fetches.
@@ -32,6 +31,7 @@ type JWKSConfig struct {
 	Policy    Policy
 	Transport http.RoundTripper // nil connects directly and trusts the system's CAs
 	Log       *slog.Logger      // nil discards the log
+	OnChange  func()            // unless nil, it is called after a fetch has changed the keys
 }
 
 // JWKS verifies JWTs with the keys of a JSON Web Key Set at a URL. It fetches the keys
@@ -92,15 +92,35 @@ func (j *JWKS) Close() error {
 // Verify returns the grants of a JWT signed by one of the keys. If the key is unknown,
 // it waits for a fetch that may bring it.
 func (j *JWKS) Verify(ctx context.Context, token string) (Grants, error) {
-	return verifyJWT(token, &j.cfg.Policy, func(kid, alg string) ([]jwt.VerificationKey, error) {
+	grants, err := verifyJWT(token, &j.cfg.Policy, func(kid, alg string) ([]key, error) {
 		if alg == hs256 {
 			return nil, ErrInvalid // a public key set holds no secrets
 		}
 		return j.find(ctx, kid, alg)
 	})
+	grants.Signer.OfSet = err == nil
+	return grants, err
 }
 
-func (j *JWKS) find(ctx context.Context, kid, alg string) ([]jwt.VerificationKey, error) {
+// Await waits for a fetch if the signer's key is from the set but unknown here, as Verify does for
+// an unknown kid. Another node may have fetched a newer set. A nil JWKS does nothing.
+func (j *JWKS) Await(ctx context.Context, s Signer) {
+	if j == nil || !s.OfSet || j.Trusts(s) {
+		return
+	}
+	j.mu.Lock()
+	pending := j.requestFetch()
+	j.mu.Unlock()
+	if pending == nil {
+		return
+	}
+	select {
+	case <-pending:
+	case <-ctx.Done():
+	}
+}
+
+func (j *JWKS) find(ctx context.Context, kid, alg string) ([]key, error) {
 	keys, pending, err := j.lookup(kid, alg)
 	if pending == nil {
 		return keys, err
@@ -117,10 +137,10 @@ func (j *JWKS) find(ctx context.Context, kid, alg string) ([]jwt.VerificationKey
 // lookup returns the keys that match kid and alg. If kid is unknown and a fetch is
 // running or can be requested, it also returns a channel that is closed when that fetch
 // ends.
-func (j *JWKS) lookup(kid, alg string) (matching []jwt.VerificationKey, pending <-chan struct{}, err error) {
+func (j *JWKS) lookup(kid, alg string) (matching []key, pending <-chan struct{}, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	now, kidKnown := time.Now(), false
+	kidKnown := false
 	j.dropExpired()
 	for _, k := range j.keys {
 		if k.kid != kid && kid != "" { // a token without a kid matches any key
@@ -128,23 +148,28 @@ func (j *JWKS) lookup(kid, alg string) (matching []jwt.VerificationKey, pending 
 		}
 		kidKnown = true
 		if k.alg == alg {
-			matching = append(matching, k.public)
+			matching = append(matching, k.key)
 		}
 	}
-	switch {
-	case kidKnown:
+	if kidKnown {
 		return matching, nil, nil
-	case j.pending == nil && !j.closed && now.Sub(j.lastFetch) >= jwksUnknownKIDInterval:
-		j.pending = make(chan struct{})
-		j.fetchRequests <- struct{}{} // never blocks: beginFetch has drained the channel
 	}
-	if j.pending != nil {
-		pending = j.pending
-	}
+	pending = j.requestFetch()
 	if len(j.keys) == 0 {
 		return nil, pending, ErrUnavailable
 	}
 	return nil, pending, ErrInvalid
+}
+
+// requestFetch returns a channel that is closed when the running or requested fetch ends. It is nil
+// if the last fetch was too recent for another. j.mu must be held.
+func (j *JWKS) requestFetch() <-chan struct{} {
+	isDue := !j.closed && time.Since(j.lastFetch) >= jwksUnknownKIDInterval
+	if j.pending == nil && isDue {
+		j.pending = make(chan struct{})
+		j.fetchRequests <- struct{}{} // never blocks: beginFetch has drained the channel
+	}
+	return j.pending
 }
 
 // dropExpired discards the keys if they have expired. j.mu must be held.
@@ -216,10 +241,14 @@ func (j *JWKS) countFailure() {
 func (j *JWKS) install(keys []jwk) {
 	j.mu.Lock()
 	first := len(j.keys) == 0
+	changed := !slices.EqualFunc(j.keys, keys, func(a, b jwk) bool { return a.fingerprint == b.fingerprint })
 	j.keys, j.keysExpire = keys, time.Now().Add(jwksMaxAge)
 	j.mu.Unlock()
 	if first {
 		j.log.Info("keys fetched", "host", j.url.Host, "keys", len(keys))
+	}
+	if changed && j.cfg.OnChange != nil {
+		j.cfg.OnChange()
 	}
 }
 

@@ -90,9 +90,9 @@ func setKey(public any, stated string) (key, error) {
 	if p, ok := public.(*ecdsa.PublicKey); ok {
 		switch p.Curve {
 		case elliptic.P384():
-			return key{alg: es384, public: p}, nil
+			return newKey(es384, p), nil
 		case elliptic.P521():
-			return key{alg: es512, public: p}, nil
+			return newKey(es512, p), nil
 		}
 	}
 	k, err := publicKey(public)

@@ -30,7 +30,7 @@ const (
 
 // keyFinder returns the keys that may have signed a token, given the kid and alg of its
 // header.
-type keyFinder func(kid, alg string) ([]jwt.VerificationKey, error)
+type keyFinder func(kid, alg string) ([]key, error)
 
 // parser leaves claim validation to Policy.
 var parser = jwt.NewParser(
@@ -47,15 +47,19 @@ func verifyJWT(token string, policy *Policy, find keyFinder) (Grants, error) {
 	}
 	token = strings.TrimRight(token, "\r\n") // it may come from a file
 	var raw rawClaims
+	var candidates []key
 	var findErr error
-	_, err := parser.ParseWithClaims(token, &raw, func(t *jwt.Token) (any, error) {
+	parsed, err := parser.ParseWithClaims(token, &raw, func(t *jwt.Token) (any, error) {
 		kid, _ := t.Header["kid"].(string)
 		_, critical := t.Header["crit"]
 		if critical || len(kid) > maxKeyID { // RFC 7515 section 4.1.11: no extension is supported
 			return nil, ErrInvalid
 		}
 		var set jwt.VerificationKeySet
-		set.Keys, findErr = find(kid, t.Method.Alg())
+		candidates, findErr = find(kid, t.Method.Alg())
+		for _, k := range candidates {
+			set.Keys = append(set.Keys, k.public)
+		}
 		return set, findErr
 	})
 	switch {
@@ -71,5 +75,16 @@ func verifyJWT(token string, policy *Policy, find keyFinder) (Grants, error) {
 	// The token ID excludes the signature. ECDSA signatures are malleable: the holder
 	// of a token can derive a second valid one.
 	signed := token[:strings.LastIndexByte(token, '.')]
-	return policy.validate(claims, tokenID(signed))
+	grants, err := policy.validate(claims, tokenID(signed))
+	if err != nil {
+		return Grants{}, err
+	}
+	// The parser does not say which key has verified the signature. It is the last one if no other does.
+	for len(candidates) > 1 && parsed.Method.Verify(signed, parsed.Signature, candidates[0].public) != nil {
+		candidates = candidates[1:]
+	}
+	if fingerprint := candidates[0].fingerprint; fingerprint != "" {
+		grants.Signer = Signer{Key: fingerprint, Issuer: policy.Issuer, Audience: policy.Audience}
+	}
+	return grants, nil
 }

@@ -22,9 +22,10 @@ type Keys struct {
 
 // key is a key for exactly one signature algorithm.
 type key struct {
-	alg    string
-	public crypto.PublicKey // []byte for an HMAC secret
-	signer any              // the signing key; nil if the key only verifies
+	alg         string
+	public      crypto.PublicKey // []byte for an HMAC secret
+	signer      any              // the signing key; nil if the key only verifies
+	fingerprint string           // the same for a private key and its public key; "" for a key of an Issuer
 }
 
 // WithPolicy returns a copy of k that uses p. The default policy only enforces
@@ -33,11 +34,11 @@ func (k *Keys) WithPolicy(p Policy) *Keys { return &Keys{keys: k.keys, policy: p
 
 // Verify returns the grants of a JWT signed by one of the keys.
 func (k *Keys) Verify(_ context.Context, token string) (Grants, error) {
-	return verifyJWT(token, &k.policy, func(_, alg string) ([]jwt.VerificationKey, error) {
-		var matching []jwt.VerificationKey
+	return verifyJWT(token, &k.policy, func(_, alg string) ([]key, error) {
+		var matching []key
 		for _, key := range k.keys {
 			if key.alg == alg {
-				matching = append(matching, key.public)
+				matching = append(matching, key)
 			}
 		}
 		return matching, nil

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -11,6 +12,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/sluicemedia/sluice/internal/base/text"
@@ -33,7 +35,7 @@ const pemBegin = "-----BEGIN "
 //
 // The secret that signs is the file's exact content, without its final line ending. If
 // the file's text differs from that, by its encoding, comments, quotes or white space,
-// the text verifies too.
+// the text verifies too. So does each line of a file with several secrets, and then the first signs.
 func ParseKeys(file []byte) (*Keys, error) {
 	switch {
 	case len(file) > maxKeyFile:
@@ -55,7 +57,9 @@ func parseSecret(file []byte) (*Keys, error) {
 		return nil, fmt.Errorf("auth: the secret has %d bytes and needs %d: generate one with `openssl rand -hex 32`", len(secret), minSecret)
 	}
 	secret = bytes.Clone(secret)
-	k := &Keys{keys: []key{{alg: hs256, public: secret, signer: secret}}}
+	whole := newKey(hs256, secret)
+	whole.signer = secret
+	k := &Keys{keys: []key{whole}}
 	plain, isText := text.Secret(file)
 	switch {
 	case !isText || plain == string(secret):
@@ -64,10 +68,35 @@ func parseSecret(file []byte) (*Keys, error) {
 	case len(plain) < minSecret || checkNotKeyFile([]byte(plain)) != nil:
 		k.warning = fmt.Sprintf("the file has no secret of %d bytes apart from its comments, quotes, white space and encoding, so these count as part of the secret", minSecret)
 	default:
-		k.keys = append(k.keys, key{alg: hs256, public: []byte(plain)})
+		k.keys = append(k.keys, newKey(hs256, []byte(plain)))
 		k.warning = "the file has comments, quotes, white space or an encoding around the secret: tokens verify with the secret alone or with the file's exact bytes, which sluice token signs with"
 	}
-	return k, nil
+	return k.withSecretsOf(plain)
+}
+
+// withSecretsOf adds each line of a file's text as a secret, of which the first signs. It adds none
+// unless each is long enough: otherwise they are parts of one secret, and anyone might guess some.
+func (k *Keys) withSecretsOf(plain string) (*Keys, error) {
+	lines := strings.Split(plain, "\n")
+	isShort := func(line string) bool { return len(line) < minSecret }
+	switch {
+	case len(lines) < 2:
+		return k, nil
+	case slices.ContainsFunc(lines, isShort):
+		k.warning = cmp.Or(k.warning, fmt.Sprintf("the lines of the file form one secret: to be several, each needs %d bytes", minSecret))
+		return k, nil
+	case len(lines) > maxPEMKeys:
+		return nil, fmt.Errorf("auth: the key file has more than %d secrets", maxPEMKeys)
+	}
+	var secrets []key
+	for _, line := range lines {
+		if err := checkNotKeyFile([]byte(line)); err != nil {
+			return nil, fmt.Errorf("auth: %w", err)
+		}
+		secrets = append(secrets, newKey(hs256, []byte(line)))
+	}
+	secrets[0].signer = []byte(lines[0])
+	return &Keys{keys: append(secrets, k.keys...)}, nil
 }
 
 // Warning describes how the file differs from a plain secret, or returns "".
@@ -170,14 +199,14 @@ func publicKey(public any) (key, error) {
 		if bits := p.N.BitLen(); bits < minRSABits || bits > maxRSABits {
 			return key{}, fmt.Errorf("an RSA key must have %d to %d bits, this one has %d", minRSABits, maxRSABits, bits)
 		}
-		return key{alg: rs256, public: p}, nil
+		return newKey(rs256, p), nil
 	case *ecdsa.PublicKey:
 		if p.Curve != elliptic.P256() {
 			return key{}, errors.New("an ECDSA key must use P-256")
 		}
-		return key{alg: es256, public: p}, nil
+		return newKey(es256, p), nil
 	case ed25519.PublicKey:
-		return key{alg: edDSA, public: p}, nil
+		return newKey(edDSA, p), nil
 	default:
 		return key{}, errors.New("a key must be RSA, ECDSA on P-256 or Ed25519")
 	}
