@@ -1158,7 +1158,7 @@ paths:
         that imitates a member is dropped.
       security: [{}, { bearer: [] }]
       parameters:
-        - { name: pass_lock, in: query, schema: { type: boolean }, description: "If the client has `moderate` and the room is locked, the room token can still enter it." }
+        - { name: pass_lock, in: query, schema: { type: boolean }, description: "With `moderate`, the room token passes the room's lock and waiting room. With `admin`, it passes the waiting room." }
       requestBody:
         content:
           application/json:
@@ -1170,7 +1170,7 @@ paths:
                 name: { type: string, maxLength: 128, description: Display name. }
                 password: { type: string, maxLength: 4096 }
                 invite: { type: string, description: The secret of an invite. }
-                previous: { type: string, description: "The client's last room token. If that has passed the waiting room, the client does not wait again. An invalid one is ignored." }
+                previous: { type: string, description: "The client's last room token. The new one can replace its publications, and does not wait if it has passed the waiting room. An invalid one is ignored." }
             example: { identity: bob, name: Bob, password: correct horse }
       responses:
         "201":
@@ -1409,7 +1409,7 @@ paths:
               properties:
                 name: { type: string, maxLength: 128, description: A label for the list. }
                 expires: { type: string, format: date-time, description: "Default: in 7 days. At most 366 days ahead." }
-                grants: { $ref: "#/components/schemas/roomGrants", description: "A subset of the room's `guests`; without `admin`, only grants that the client has. Default: all of these." }
+                grants: { $ref: "#/components/schemas/roomGrants", description: "A subset of the room's `guests`; without `admin`, only grants that the client has. Default: all of these. If the invite creates the room, `publish` lets its guests publish." }
             example: { name: Press, grants: [subscribe] }
       responses:
         "201":
@@ -1723,7 +1723,7 @@ paths:
 
         **Participants.** With `participant_key`, the client is listed in the room while the stream is open, and the first event is
         `participant.self`. It also receives transient events, which have no `seq` and no `id`, such as messages addressed to it. On a
-        WebSocket it may send `{"type":"state","ref":...,"state":{...}}`. A locked room refuses new participants.
+        WebSocket it may send `{"type":"state","ref":...,"state":{...}}`. A locked room refuses clients that are not in it, unless they have `moderate` or, for a stream without `participant_key`, `admin`.
       parameters: &eventsParameters
         - &participantKey { name: participant_key, in: query, schema: { type: string, pattern: "^[A-Za-z0-9_-]{16,64}$" }, description: "A random secret of the client, from which its participant ID derives." }
         - { name: state, in: query, schema: { type: string }, description: "A new participant's state, as a JSON object." }
@@ -3075,14 +3075,14 @@ components:
         max_publications: { type: [integer, "null"], minimum: 0, maximum: 1000000, description: "The most publications in the room. 0: the node's default." }
         max_viewers: { type: [integer, "null"], minimum: 0, maximum: 1000000, description: "The most WebRTC and RTSP viewers on each node. 0: the node's default." }
         history: { type: [integer, "null"], minimum: -1, maximum: 1000, description: "Number of messages kept for later readers. 0: the node's default; -1: none." }
-        password: { type: [string, "null"], maxLength: 1024, description: "The password for `join`; never returned. Changing it revokes the tokens issued for the old one, but running sessions continue. null: none." }
+        password: { type: [string, "null"], maxLength: 1024, description: "The password for `join`; never returned. Changing it ends the tokens and sessions of the old one. null: none." }
         members:
           type: [array, "null"]
           maxItems: 1000
           items: { type: string, minLength: 1, maxLength: 128 }
           description: "Identities that need no password, and whose publication names are reserved. See `member_proof`."
         member_proof: { type: [string, "null"], enum: ["", token, name, null], description: "`token`: members need a token, and guests cannot use a member's identity. `name`: the identity alone is enough, so each name is a password. Default: `--member-proof`." }
-        guests: { type: [array, "null"], minItems: 1, items: { type: string, enum: [publish, subscribe] }, description: "The grants that the password or an invite gives. Default: both." }
+        guests: { type: [array, "null"], minItems: 1, items: { type: string, enum: [publish, subscribe] }, description: "The grants that the password or an invite gives. Removing one ends the sessions that need it. Default: `subscribe`." }
         public: { type: [boolean, "null"], description: Whether playing is allowed without a token. All other access is unchanged. }
         record: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` records every publication. Default: `off`." }
         program: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication for viewers that name none. Only `backup` replaces it, and anonymous viewers get only what is on air and the mix. null: `main`, then the mix, or else the oldest publication, which stays on air while it is live." }
@@ -3113,7 +3113,7 @@ components:
         direct: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` lets small calls connect peer-to-peer, which reveals the participants' addresses to each other. Default: `off`." }
         waiting_room: { type: [boolean, "null"], description: Whether a moderator admits each participant. }
         e2ee: { type: [boolean, "null"], description: "Whether clients encrypt the media end to end. It excludes `record`, `transcode`, `hls`, `rtsp` and `mix` (409 `room-encrypted`), and cannot change while the room has a publisher or a running recording (409 `room-in-use`)." }
-        locked: { type: [boolean, "null"], description: "If true, only moderators may join or start a session. Current participants are not affected." }
+        locked: { type: [boolean, "null"], description: "If true, only moderators may join, start a session, or use the room's events and messages. Current participants are not affected." }
         protected: { type: [boolean, "null"], description: Read-only. Such fields are accepted so that the body of a GET can be sent back; changing one returns 422. Ignored if `password` is set. }
         created: { type: [string, "null"], description: "Read-only. If present, the body is treated as the response of a GET that is being sent back: `warnings`, `on_air` and `audience` are then ignored, as are `live`, `publications` and `viewers` while the room is in use. A POST of such a body ignores all read-only fields except `protected`." }
         warnings: { type: [array, "null"], items: { type: [string, "null"] }, description: Read-only. }
@@ -3416,7 +3416,7 @@ components:
         locked: false
         protected: true
         public: false
-        guests: [publish, subscribe]
+        guests: [subscribe]
         member_proof: token
         transcode: "off"
         hls: false

@@ -52,7 +52,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},
 		&control.Tokens{Locate: locate, Access: g.access, Passwords: ratelimit.NewPasswords(), ICEServers: iceServers, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, FFmpeg: g.ffmpeg},
 		&control.Invites{Locate: locate, Registry: registry, Access: g.access, Rooms: g.rooms, BaseURL: g.url},
-		&control.StreamKeys{Keys: g.access.StreamKeys, Ingest: g.ingest, BaseURL: g.url},
+		&control.StreamKeys{Keys: g.access.StreamKeys, Rooms: g.rooms, Ingest: g.ingest, BaseURL: g.url},
 		&control.Revocations{Registry: registry, Access: g.access, AuthWebhook: cfg.AuthWebhook != ""},
 		&control.Recordings{Locate: locate, Service: g.record, Access: g.access, Sources: g.remotes, Log: g.log},
 		&control.RecordingLinks{Locate: locate, Links: g.access.Links, Service: g.record, BaseURL: g.url},

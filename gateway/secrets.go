@@ -19,10 +19,11 @@ import (
 // secrets holds the keys, tokens, certificate, ICE servers and countries that a reload
 // replaces, and the clients of external authentication services.
 type secrets struct {
-	verifiers  atomic.Pointer[access.Verifiers]
-	cert       atomic.Pointer[tls.Certificate] // of --tls-cert
-	iceServers atomic.Pointer[[]iceserver.Server]
-	countries  analytics.Countries
+	verifiers   atomic.Pointer[access.Verifiers]
+	cert        atomic.Pointer[tls.Certificate] // of --tls-cert
+	iceServers  atomic.Pointer[[]iceserver.Server]
+	countries   analytics.Countries
+	keysChanged chan struct{} // see access.Config
 
 	// These are nil if they are not configured.
 	jwks        *auth.JWKS
@@ -37,7 +38,7 @@ type secrets struct {
 // secretFiles holds the contents of the files that a reload reads. Those of an unset file are zero.
 type secretFiles struct {
 	tokens      *auth.Tokens
-	keys        auth.Verifier
+	keys        *auth.Keys
 	cert        *tls.Certificate
 	iceServers  []iceserver.Server
 	webhook     map[string][]webhook.Secret
@@ -46,7 +47,7 @@ type secretFiles struct {
 
 // openSecrets reads the configured files. The caller must close the result.
 func openSecrets(ctx context.Context, cfg *Config, log *slog.Logger) (*secrets, error) {
-	s := &secrets{log: log}
+	s := &secrets{log: log, keysChanged: make(chan struct{}, 1)}
 	err := s.openAuthServices(ctx, cfg)
 	if err == nil {
 		err = errors.Join(s.load(cfg), loadCountries(&s.countries, cfg))
@@ -69,7 +70,7 @@ func (s *secrets) openAuthServices(ctx context.Context, cfg *Config) (err error)
 		}
 	}
 	if cfg.AuthJWKS != "" {
-		s.jwks, err = auth.NewJWKS(ctx, auth.JWKSConfig{URL: cfg.AuthJWKS, Policy: cfg.jwtPolicy(), Transport: cfg.Env.Transport(), Log: s.log})
+		s.jwks, err = auth.NewJWKS(ctx, auth.JWKSConfig{URL: cfg.AuthJWKS, Policy: cfg.jwtPolicy(), Transport: cfg.Env.Transport(), Log: s.log, OnChange: s.signalKeys})
 	}
 	return settingError("auth-jwks", err)
 }
@@ -111,13 +112,21 @@ func (s *secrets) install(files secretFiles, cfg *Config) {
 	if s.authWebhook != nil {
 		s.authWebhook.SetSecrets(files.authWebhook)
 	}
-	s.verifiers.Store(s.newVerifiers())
+	s.verifiers.Store(s.newVerifiers().Succeed(s.verifiers.Load()))
+	s.signalKeys()
 	s.iceServers.Store(&files.iceServers)
 	if s.webhooks != nil && len(files.webhook) > 0 {
 		s.webhooks.SetEndpointSecrets(files.webhook)
 	}
 	s.cert.Store(files.cert)
 	s.logNewWarnings(cfg.inputWarnings())
+}
+
+func (s *secrets) signalKeys() {
+	select {
+	case s.keysChanged <- struct{}{}:
+	default: // a signal is already pending
+	}
 }
 
 // read replaces the contents of each valid file that cfg names, and returns the errors of the others.
@@ -172,7 +181,7 @@ func (s *secrets) logNewWarnings(warnings []error) {
 
 // newVerifiers combines the installed key files with the authentication services.
 func (s *secrets) newVerifiers() *access.Verifiers {
-	out := &access.Verifiers{}
+	out := &access.Verifiers{Keys: s.files.keys, KeySet: s.jwks}
 	var verifiers []auth.Verifier // local ones first
 	if tokens := s.files.tokens; tokens != nil {
 		verifiers, out.Static = append(verifiers, tokens), tokens

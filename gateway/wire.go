@@ -64,6 +64,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	g.rpc = noderpc.New(g.node, g.log)
 	g.access = access.New(access.Config{
 		Node: id, Registry: registry, CatchUp: g.node.CatchUp, Log: g.log, Verifiers: g.secrets.verifiers.Load, Policy: cfg.accessPolicy(),
+		KeysChanged: g.secrets.keysChanged,
 	})
 	g.mutes = mutes.New(registry, g.log)
 	g.certs = listener.NewCertificates(g.secrets.cert.Load, acme, registry)
@@ -142,6 +143,7 @@ func (g *Gateway) openRooms(context.Context) error {
 	g.rooms = room.New(room.Config{
 		Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, MaxRooms: cfg.MaxRooms, Rate: g.roomRate, Log: g.log,
 		Warnings:     func(r cluster.Room) []string { return append(g.access.Warnings(r), g.features.warnings(r)...) },
+		GuestGrants:  g.access.GuestGrants,
 		Health:       func(info sfu.RoomInfo) string { return string(g.health.Verdict(info)) },
 		OnKeepRaised: func(ctx context.Context, r cluster.Room) { g.dvr.NoteRaise(ctx, r) },
 	})

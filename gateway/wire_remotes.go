@@ -35,7 +35,7 @@ func openRemotes(g *Gateway) (feature, error) {
 	g.remotes, g.dialer = s, dialer
 	routes := func(locate *api.Locator) (list []api.Route) {
 		for _, kind := range []remote.Kind{remote.Source, remote.Destination} {
-			list = append(list, (&control.Remotes{Kind: kind, Locate: locate, Service: s, Access: g.access}).Routes()...)
+			list = append(list, (&control.Remotes{Kind: kind, Locate: locate, Service: s, Access: g.access, Rooms: g.rooms}).Routes()...)
 		}
 		return list
 	}

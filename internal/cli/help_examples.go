@@ -50,7 +50,7 @@ var examples = map[string][]string{
 	},
 	"sluice rooms create": {
 		"sluice rooms create studio --public --record auto",
-		"sluice rooms create board --password-file - --guests subscribe",
+		"sluice rooms create board --password-file - --guests publish,subscribe",
 		"sluice rooms create show --dvr 2h --dvr-viewers --reconnect-window 5m",
 	},
 	"sluice rooms update": {

@@ -20,7 +20,7 @@ type roomSettings struct {
 	PasswordFile    *string  `json:"-" placeholder:"FILE" env:"-" help:"File with the password that guests join with, on one line. With -, it is read from stdin, without echo on a terminal."`
 	Public          *bool    `json:"public,omitzero" negatable:"" env:"-" help:"Allow playing without a token."`
 	Locked          *bool    `json:"locked,omitzero" negatable:"" env:"-" help:"Admit only moderators. Current participants stay."`
-	Guests          []string `json:"guests,omitzero" placeholder:"GRANT,..." enum:"publish,subscribe" env:"-" help:"Grants that the password or an invite gives. By default, both."`
+	Guests          []string `json:"guests,omitzero" placeholder:"GRANT,..." enum:"publish,subscribe" env:"-" help:"Grants that the password or an invite gives. By default, subscribe. A meeting needs both."`
 	Members         []string `json:"members,omitzero" placeholder:"TEXT,..." env:"-" help:"Identities that need no password, up to 1000. The list replaces the current one."`
 	MemberProof     *string  `json:"member_proof,omitzero" enum:"token,name" env:"-" help:"Whether members need a token, or only their identity. By default, the node's --member-proof."`
 	Wait            *bool    `json:"wait,omitzero" negatable:"" env:"-" help:"Allow viewers to connect before the publisher."`

@@ -75,6 +75,8 @@ type Change struct {
 	Holder string `json:"-"`
 	// Author is the caller, for a change of dvr.
 	Author Author `json:"-"`
+	// IsMeeting lets guests publish if the change registers the room.
+	IsMeeting bool `json:"-"`
 }
 
 // IsModeration reports whether the change sets nothing but the lock, the waiting room and
@@ -140,6 +142,7 @@ type edit struct {
 	hash         string // of the new password
 	sameHash     string // an existing hash of the same password
 	clearProgram string // the program is cleared if it is this publication
+	storesGuests bool   // the room is written even if the change is empty
 	video        dvrseries.Intent
 	minKeep      int // if not 0, dvr is turned on, and keeps at least so many seconds
 }
@@ -193,7 +196,12 @@ func (e edit) apply(r cluster.Room) cluster.Room {
 	} else if c.Mix.Set {
 		r.Mix = c.Mix.Value.apply(r.Mix, c.Holder)
 	}
-	if c.Guests.Set {
+	if c.IsMeeting && r.Revision == 0 {
+		r.Guests = []string{string(auth.Publish), string(auth.Subscribe)}
+	}
+	if c.Guests.Null {
+		r.Guests = []string{string(access.DefaultGuestGrant)}
+	} else if c.Guests.Set {
 		r.Guests = slices.Compact(slices.Sorted(slices.Values(c.Guests.Value)))
 	}
 	if e.clearProgram != "" && r.Program == e.clearProgram {

@@ -115,7 +115,7 @@ func (p *Participants) provedIdentities(room string) map[string]bool {
 // RemoteHolders returns the participant, if any, that publishes the offer's
 // publication on another node. Only room tokens are checked against it.
 func (p *Participants) RemoteHolders(ctx context.Context, caller access.Principal, offer access.Target) []access.Participant {
-	if offer.Action != auth.Publish || !caller.Joined {
+	if offer.Action != auth.Publish || !caller.Joined && caller.GuestID == "" {
 		return nil
 	}
 	if pub, _, err := FindPublication(p.sfu, offer.Room, cmp.Or(offer.Publication, access.MainPublication)); err == nil && len(pub.Path) > 0 {

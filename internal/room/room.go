@@ -31,6 +31,8 @@ type Config struct {
 	Rate     *ratelimit.Rooms
 	// Warnings describes the settings of a room that do not work as they appear to.
 	Warnings func(cluster.Room) []string
+	// GuestGrants is access.Authority.GuestGrants.
+	GuestGrants func(cluster.Room) []auth.Grant
 	// Health returns the verdict about the stream of a room on this node. It may be nil.
 	Health func(sfu.RoomInfo) string
 	// OnKeepRaised is called after a request has raised dvr.keep, and before its response.
@@ -49,6 +51,7 @@ type Service struct {
 	log        *slog.Logger
 	creating   atomic.Int64 // running calls of Create, which count towards maxRooms
 
+	guestGrants  func(cluster.Room) []auth.Grant
 	health       func(sfu.RoomInfo) string
 	onKeepRaised func(context.Context, cluster.Room)
 }
@@ -56,6 +59,7 @@ type Service struct {
 // New loads the registered rooms into the SFU and registers the RPC handlers.
 func New(cfg Config) *Service {
 	s := &Service{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, reconciler: newReconciler(cfg), maxRooms: cfg.MaxRooms, rate: cfg.Rate, health: cfg.Health, onKeepRaised: cfg.OnKeepRaised, log: cfg.Log}
+	s.guestGrants = cfg.GuestGrants
 	s.reconciler.syncRegistered()
 	cfg.RPC.HandleQuery(pathRooms, s.serveActiveRooms)
 	return s
@@ -135,7 +139,7 @@ func (s *Service) Create(ctx context.Context, by Creator, request cluster.Reques
 	if err != nil {
 		return r, false, err
 	}
-	r = e.apply(cluster.Room{Name: name})
+	r = s.withGuests(e.apply(cluster.Room{Name: name}), cluster.Room{Name: name})
 	if err := cmp.Or(checkMix(r.Mix), checkDVR(r), checkEncryption(r)); err != nil {
 		return r, false, err
 	}
@@ -204,16 +208,17 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 		if err := cmp.Or(checkMix(changed.Mix), checkDVR(changed), checkEncryption(changed), s.checkEncryptionChange(current, changed)); err != nil {
 			return current, err
 		}
+		isUnchanged := current.Revision != 0 && reflect.DeepEqual(changed, current) && !e.storesGuests
 		plan, err := dvrseries.Plan(s.node.Registry, current, changed.DVR, e.video)
 		switch {
 		case err != nil:
 			return current, err
 		case current.Revision == 0 && e.clearProgram != "": // an implicit room has no program to clear
 			return current, nil
-		case current.Revision != 0 && reflect.DeepEqual(changed, current) && !plan.HasRecords():
+		case isUnchanged && !plan.HasRecords():
 			return current, nil
 		}
-		changed, err = writeRoom(changed, func(r cluster.Room) (cluster.Room, error) { return plan.Commit(ctx, cluster.Request{}, &r) })
+		changed, err = writeRoom(s.withGuests(changed, current), func(r cluster.Room) (cluster.Room, error) { return plan.Commit(ctx, cluster.Request{}, &r) })
 		switch {
 		case err == nil:
 			s.logOrder(current, &changed, e)

@@ -69,9 +69,9 @@ json=application/json
 api=$url/v1/rooms
 
 say "create a room with a password"
-call 201 POST "$api" "$admin" $json "{\"name\":\"$room\",\"password\":\"correct horse\",\"wait\":true}" "Idempotency-Key: $room"
+call 201 POST "$api" "$admin" $json "{\"name\":\"$room\",\"password\":\"correct horse\",\"guests\":[\"publish\",\"subscribe\"],\"wait\":true}" "Idempotency-Key: $room"
 is --arg n "$room" '.name == $n and .protected and (has("password") | not)'
-call 201 POST "$api" "$admin" $json "{\"name\":\"$room\",\"password\":\"correct horse\",\"wait\":true}" "Idempotency-Key: $room"
+call 201 POST "$api" "$admin" $json "{\"name\":\"$room\",\"password\":\"correct horse\",\"guests\":[\"publish\",\"subscribe\"],\"wait\":true}" "Idempotency-Key: $room"
 [ "$(header Idempotency-Replayed)" = true ] || fail "the same request was not recognised"
 call 409 POST "$api" "$admin" $json "{\"name\":\"$room\"}"
 call 200 GET "$api/$room" "$admin"

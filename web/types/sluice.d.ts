@@ -288,7 +288,7 @@ export interface RoomOptions {
   identity?: string;
   /** From Room.generateKey. It encrypts audio, video and chat end to end, whatever the room's settings. */
   key?: string;
-  /** Room.admission of an earlier visit with the same identity, to skip the waiting room. */
+  /** Room.admission of an earlier visit with the same identity, to take over its publications and skip the waiting room. */
   admission?: string;
 }
 

@@ -32,12 +32,12 @@ type Events struct {
 // Routes returns the routes of events and messages.
 func (h *Events) Routes() []api.Route {
 	routes := []api.Route{
-		{Method: "GET", Path: "/v1/rooms/:room/events", Auth: participant, Handler: h.stream},
-		{Method: "GET", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.listMessages},
-		{Method: "POST", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.postMessage, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
+		{Method: "GET", Path: "/v1/rooms/:room/events", Auth: h.occupant, Handler: h.stream},
+		{Method: "GET", Path: "/v1/rooms/:room/messages", Auth: h.occupant, Handler: h.listMessages},
+		{Method: "POST", Path: "/v1/rooms/:room/messages", Auth: h.occupant, Handler: h.postMessage, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
 	}
 	for i := range routes {
-		routes[i].Location, routes[i].Place, routes[i].Origin = h.Locate.RoomOwner, h.claimRoom, api.AnyOrigin
+		routes[i].Location, routes[i].Place, routes[i].Origin = h.Locate.RoomOwner, h.claimRoom, api.MarkedOrigins
 	}
 	return append(routes, h.participantRoutes()...)
 }
@@ -99,16 +99,9 @@ func (h *Events) stream(w http.ResponseWriter, r *api.Request) error {
 	events.ServeWebSocket(w, r.Request, listener, events.Socket{
 		Over: revoked,
 		Send: func(d events.Draft) (events.Event, error) {
-			// The stream outlives a password change; the right to post does not.
-			if _, err := h.Access.Check(r.Caller); err != nil {
-				return events.Event{}, err
-			}
 			return h.send(r, d)
 		},
 		SetState: func(patch json.RawMessage) error {
-			if _, err := h.Access.Check(r.Caller); err != nil {
-				return err
-			}
 			_, err := h.setState(r, patch)
 			return err
 		},

@@ -3,6 +3,7 @@ package control
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -75,7 +76,7 @@ func (h *Invites) create(w http.ResponseWriter, r *api.Request) error {
 		return err
 	}
 	if h.Registry.Upgraded() { // otherwise Store fails, and no room must be left behind
-		if err := h.registerRoom(r); err != nil {
+		if err := h.registerRoom(r, invite.Grants); err != nil {
 			return err
 		}
 	}
@@ -94,10 +95,11 @@ func (h *Invites) create(w http.ResponseWriter, r *api.Request) error {
 
 // registerRoom puts the room into the registry. A room that does not exist yet is
 // created if the caller could also start it by publishing or as an administrator.
-func (h *Invites) registerRoom(r *api.Request) error {
-	_, err := h.Rooms.Update(r.Context(), r.Room(), room.Change{}, preconditions(r.Header))
+func (h *Invites) registerRoom(r *api.Request, grants []auth.Grant) error {
+	change := room.Change{IsMeeting: slices.Contains(grants, auth.Publish)}
+	_, err := h.Rooms.Update(r.Context(), r.Room(), change, preconditions(r.Header))
 	if errors.Is(err, sfu.ErrRoomNotFound) && h.Access.Authorize(r.Caller, r.Room(), auth.Admin, auth.Publish) == nil {
-		_, _, err = h.Rooms.Create(r.Context(), creatorOf(r), cluster.Request{}, r.Room(), room.Change{})
+		_, _, err = h.Rooms.Create(r.Context(), creatorOf(r), cluster.Request{}, r.Room(), change)
 	}
 	if errors.Is(err, sfu.ErrRoomExists) || errors.Is(err, cluster.ErrExists) { // another request was faster
 		_, err = h.Rooms.Update(r.Context(), r.Room(), room.Change{}, preconditions(r.Header))

@@ -20,7 +20,7 @@ func (h *Events) participantRoutes() []api.Route {
 	const path = "/v1/rooms/:room"
 	owner := h.Locate.RoomOwner
 	return []api.Route{
-		{Method: "GET", Path: path + "/participants", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.listParticipants},
+		{Method: "GET", Path: path + "/participants", Location: owner, Auth: h.occupant, Origin: api.MarkedOrigins, Handler: h.listParticipants},
 		{Method: "PATCH", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.updateSelf, Query: participantQuery(), Accepts: api.JSON, Consistency: api.Local},
 		{Method: "DELETE", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.leave, Query: participantQuery(), Consistency: api.Local},
 		{Method: "DELETE", Path: path + "/participants/:participant/hand", Location: owner, Auth: api.InRoom(auth.Moderate), Handler: h.lowerHand, Consistency: api.Local},
@@ -47,10 +47,7 @@ func (h *Events) join(r *api.Request) (*events.Join, error) {
 		return nil, err
 	}
 	caller, room := r.Caller, r.Room()
-	present := func() bool {
-		return h.Participants.IsListed(room, id, "") || h.Participants.PresentElsewhere(r.Context(), caller.Participant(), room)
-	}
-	if err := h.Access.CheckLock(caller, room, present); err != nil {
+	if err := h.Access.CheckLock(caller, room, func() bool { return h.isPresent(r) }); err != nil {
 		return nil, err
 	}
 	token, err := caller.TokenRef()

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/remote"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/room"
 )
 
 // Remotes serves a room's sources or its destinations.
@@ -17,6 +18,7 @@ type Remotes struct {
 	Locate  *api.Locator
 	Service *remote.Service
 	Access  *access.Authority
+	Rooms   *room.Service
 }
 
 // Routes returns the routes of the kind.
@@ -173,5 +175,8 @@ func (h *Remotes) list(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Remotes) delete(w http.ResponseWriter, r *api.Request) error {
+	if err := h.Rooms.StoreGuests(r.Context(), r.Room()); err != nil {
+		return err
+	}
 	return noContent(w, h.Service.Delete(r.Context(), h.id(r)))
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/room/audience"
@@ -129,7 +128,7 @@ func (h *Rooms) view(r cluster.Room, state room.State, urls roomURLs) roomView {
 		Locked:          r.Locked,
 		Protected:       r.PasswordHash != "",
 		Public:          h.Access.Policy.IsPublic(r),
-		Guests:          access.GuestGrants(r),
+		Guests:          h.Access.GuestGrants(r),
 		MemberProof:     h.Access.Policy.ProofOf(r),
 		Transcode:       room.TranscodeOff,
 		HLS:             r.HLS,

@@ -8,11 +8,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/room"
 )
 
 // StreamKeys serves a room's stream keys.
 type StreamKeys struct {
 	Keys    *access.StreamKeys
+	Rooms   *room.Service
 	Ingest  *ingest.Service
 	BaseURL string
 }
@@ -84,5 +86,8 @@ func (h *StreamKeys) list(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *StreamKeys) delete(w http.ResponseWriter, r *api.Request) error {
+	if err := h.Rooms.StoreGuests(r.Context(), r.Room()); err != nil {
+		return err
+	}
 	return noContent(w, h.Keys.Delete(r.Context(), r.Room(), r.Param("id")))
 }

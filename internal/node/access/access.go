@@ -3,7 +3,8 @@
 // A root credential is a static key, a JWT, a token of the auth webhook, a room's
 // password, a membership, an invite or a stream key. Room tokens, event tickets, redirect
 // tickets and signed URLs are derived credentials. Each carries its lineage, and every use
-// passes through [Authority.Check], which limits it to what its root allows now.
+// passes through [Authority.Check], which limits it to what its root allows now. Sessions and
+// event streams pass through the same check after each change of a room or of the keys.
 //
 // The package does not depend on the protocol that delivered the credentials.
 package access
@@ -15,7 +16,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/base/workset"
 )
@@ -33,13 +33,9 @@ type Config struct {
 	CatchUp func(context.Context) error
 	// Verifiers returns the current verifiers, which a reload replaces.
 	Verifiers func() *Verifiers
-	Policy    Policy
-}
-
-// Verifiers verify the operator's root credentials.
-type Verifiers struct {
-	All    auth.Verifier // nil if authentication is off
-	Static *auth.Tokens  // the static keys among them, or nil
+	// KeysChanged receives a value after the verifiers or the keys of their key set have changed.
+	KeysChanged <-chan struct{}
+	Policy      Policy
 }
 
 // Authority authenticates and authorizes callers.
@@ -61,17 +57,18 @@ type Authority struct {
 	// prefix. Set it before use.
 	OnTenant func(room, tenant string)
 
-	registry  *cluster.Node
-	catchUp   func(context.Context) error
-	verifiers func() *Verifiers
-	log       *slog.Logger
-	keys      *keyring
-	revoked   *revocations
-	leases    *leases
-	kicks     *kicks
-	removals  *removals
-	unchecked *workset.Set // rooms for checkStreams
-	refused   atomic.Uint64
+	registry    *cluster.Node
+	catchUp     func(context.Context) error
+	verifiers   func() *Verifiers
+	keysChanged <-chan struct{}
+	log         *slog.Logger
+	keys        *keyring
+	revoked     *revocations
+	leases      *leases
+	kicks       *kicks
+	removals    *removals
+	unchecked   *workset.Set // rooms for checkStreams
+	refused     atomic.Uint64
 }
 
 // New returns an Authority. The caller passes later registry changes to Apply.
@@ -79,20 +76,20 @@ func New(cfg Config) *Authority {
 	a := &Authority{
 		Policy: cfg.Policy, registry: cfg.Registry, verifiers: cfg.Verifiers, log: cfg.Log,
 		keys: newKeyring(cfg.Registry), revoked: &revocations{}, catchUp: cfg.CatchUp,
-		unchecked: workset.New(),
+		unchecked: workset.New(), keysChanged: cfg.KeysChanged,
 	}
 	a.leases = newLeases(a.revoked)
 	a.removals = &removals{registry: cfg.Registry, leases: a.leases, unchecked: a.unchecked, unsaved: map[string]time.Time{}, local: map[string]time.Time{}}
 	a.kicks = &kicks{store: cfg.Registry.Revoke, leases: a.leases, removals: a.removals, unsaved: map[string]cluster.Revocation{}}
 	a.Sessions = &Sessions{
-		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.endsLease, isAdmitted: a.isAdmitted,
+		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.withdrawn, isAdmitted: a.isAdmitted,
 		quotas: multimap[quotaKey, *Admission]{}, unconnected: multimap[string, *Admission]{}, publications: newPublications(),
 	}
 	a.Roster = &Roster{sessions: a.Sessions, places: map[rosterKey]*rosterPlace{}}
 	a.Storage = &Storage{registry: cfg.Registry, maxRooms: cfg.Policy.MaxRooms, log: cfg.Log, quota: defaultQuota}
 	a.Storage.reload()
 	a.Sessions.storage = a.Storage
-	a.Invites = &Invites{registry: cfg.Registry}
+	a.Invites = &Invites{registry: cfg.Registry, guestGrants: a.GuestGrants}
 	a.StreamKeys = &StreamKeys{registry: cfg.Registry, storage: a.Storage}
 	a.Redirects = &Redirects{authority: a, keys: a.keys.list, node: cfg.Node, started: time.Now(), used: map[string]time.Time{}}
 	a.Files = &FileKeys{authority: a}
@@ -119,44 +116,42 @@ func (a *Authority) Apply(c cluster.Change) {
 	case cluster.Unrevoked, cluster.RevocationExpired:
 		a.revoked.remove(c.Revocation.ID)
 	case cluster.RoomUpdated:
-		a.endFormerParties(*c.Room)
-		if c.Before.Public && !a.Policy.IsPublic(*c.Room) {
-			a.leases.endIf(leaseKey{byRoom, c.Room.Name}, func(b bearer, _ string) bool { return b.Public })
+		if !admitsAlike(*c.Before, *c.Room) {
+			a.endWithdrawn(leaseKey{byRoom, c.Room.Name})
 		}
 		if c.Room.WaitingRoom {
 			a.unchecked.Add(c.Room.Name)
 		}
 	case cluster.RoomCreated:
+		a.endWithdrawn(leaseKey{byRoom, c.Room.Name})
 		if c.Room.WaitingRoom {
 			a.unchecked.Add(c.Room.Name)
 		}
-	case cluster.EntryPut:
-		if c.Entry.Table == removalTable {
-			a.removals.apply(*c.Entry)
-		}
-	case cluster.EntryDeleted:
-		// The sessions of a deleted room end with the cause "room-ended" instead.
-		if _, exists := a.registry.Room(c.Entry.Room); !exists {
-			break
-		}
-		if item, _ := c.Item(); item.Kind == cluster.StreamKeyItem {
-			a.leases.endIf(leaseKey{byRoom, item.Room}, func(b bearer, _ string) bool { return b.StreamKey == item.Name })
-		}
-		if c.Entry.Table == inviteTable {
-			a.leases.endIf(leaseKey{byRoom, c.Entry.Room}, func(b bearer, room string) bool {
-				id, invited := b.method().invite()
-				return invited && inviteKey(room, id) == c.Entry.Key
-			})
-		}
+	case cluster.EntryPut, cluster.EntryDeleted:
+		a.applyEntry(c)
 	case cluster.Reloaded:
 		a.kicks.reload(a.registry.Revocations())
 		a.leases.endIf(everyLease, func(b bearer, room string) bool {
 			if b.unlisted != nil {
 				a.unchecked.Add(room)
 			}
-			return a.revoked.covers(b, room, time.Now()) || a.endsLease(b, room)
+			return a.revoked.covers(b, room, time.Now()) || a.withdrawn(b, room)
 		})
 	default:
+	}
+}
+
+func (a *Authority) applyEntry(c cluster.Change) {
+	isPut := c.Kind == cluster.EntryPut
+	item, _ := c.Item()
+	switch {
+	case c.Entry.Table == removalTable && isPut:
+		a.removals.apply(*c.Entry)
+	case c.Entry.Table == inviteTable && !isPut, item.Kind == cluster.StreamKeyItem, item.Kind == cluster.SourceItem:
+		// The sessions of a deleted room end with the cause "room-ended" instead.
+		if _, exists := a.registry.Room(c.Entry.Room); exists {
+			a.endWithdrawn(leaseKey{byRoom, c.Entry.Room})
+		}
 	}
 }
 
@@ -166,6 +161,7 @@ func (a *Authority) Run(ctx context.Context) {
 	defer running.Wait()
 	running.Go(func() { a.leases.run(ctx) })
 	running.Go(func() { a.checkStreams(ctx) })
+	running.Go(func() { a.followKeys(ctx) })
 	select {
 	case <-a.registry.Ready():
 	case <-ctx.Done():

@@ -50,7 +50,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) setKeys(file string) {
 	static := must(auth.ParseTokens(strings.NewReader(file)))
-	f.current = Verifiers{All: auth.Chain(static, f.jwts), Static: static}
+	f.current = Verifiers{All: auth.Chain(static, f.jwts), Static: static, Keys: f.jwts}
 }
 
 func bearerToken(token string) Credentials {

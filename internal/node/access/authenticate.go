@@ -88,6 +88,8 @@ func (a *Authority) Offer(ctx context.Context, c Credentials, room string, grant
 		return p, a.count(err)
 	case err != nil && p.StreamKey != "" && grant == auth.Publish:
 		return p, explainOtherRoom(err, c.Token, room)
+	case err != nil && grant == auth.Publish:
+		return p, a.explainGuest(err, p, room)
 	case err != nil:
 		return p, err
 	}
@@ -115,7 +117,7 @@ func (a *Authority) enter(ctx context.Context, c Credentials, room string) (Prin
 }
 
 // Resume is Authenticate for a request about a running session. It does not check
-// the token's root, so that a session can still be controlled and closed after a
+// the token's root, so that a client can still ask why its session has ended after a
 // password change.
 func (a *Authority) Resume(ctx context.Context, c Credentials) (Principal, error) {
 	if !a.Enabled() {
@@ -152,7 +154,11 @@ func (a *Authority) verifyForSession(ctx context.Context, c Credentials) (Princi
 	if err != nil {
 		return Principal{}, err
 	}
-	p, err = a.checkCurrent(ctx, p)
+	if p.Joined || p.StreamKey != "" {
+		p, err = a.checkCurrent(ctx, p)
+	} else { // the current keys have just verified it
+		p, err = a.revoked.restrict(p)
+	}
 	p.Name = displayName(p.Identity, p.Name)
 	return a.barFromCalls(p), err
 }
@@ -179,6 +185,7 @@ func (a *Authority) parse(ctx context.Context, c Credentials) (Principal, error)
 	if err != nil {
 		return Principal{}, explainRefusal(err)
 	}
+	p.SignedBy = p.Signer
 	// A JWT may carry the ID of a static key, so compare the token itself.
 	if _, known := v.Static.Lookup(p.TokenID); known {
 		_, err := v.Static.Verify(ctx, c.Token)
@@ -204,6 +211,20 @@ func (a *Authority) CheckLock(p Principal, room string, elsewhere func() bool) e
 	case a.leases.present(b, room):
 	case time.Since(a.removals.last(b, room)) <= removalDelay, !elsewhere(): // as in isPresent
 		return errLocked
+	}
+	return nil
+}
+
+// CheckChatLock is CheckLock for a room's events, messages and participants. The holder of an event
+// stream is in the room too, and an administrator, who could open the lock, passes it. Without
+// authentication every client is one, unless it has a room token or isTrusted is false.
+func (a *Authority) CheckChatLock(p Principal, room string, isTrusted bool, elsewhere func() bool) error {
+	administers := p.Allows(room, auth.Admin) && p.GuestID == "" && isTrusted
+	if administers || a.leases.holds(p.bearer(), room, func(x *lease) bool { return x.id == "" }) {
+		return nil
+	}
+	if a.CheckLock(p, room, elsewhere) != nil {
+		return errChatLocked
 	}
 	return nil
 }

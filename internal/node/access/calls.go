@@ -83,6 +83,7 @@ func (j *join) asParty() (Principal, bool) {
 	p := j.guest(viaCall, RoomGrants(), root.Expires)
 	p.Identity, p.Name = root.Identity, cmp.Or(j.Name, root.Name)
 	p.Claimed, p.Member, p.Parent = false, true, new(root.asParent())
+	p.SignedBy = root.SignedBy
 	return p, true
 }
 
@@ -98,11 +99,4 @@ func partyGrants(p Principal, room cluster.Room) ([]auth.Grant, error) {
 // room on this node.
 func (s *Sessions) HasConnection(room, identity string) bool {
 	return s.leases.holds(bearer{identity: identity}, room, func(*lease) bool { return true })
-}
-
-// endFormerParties ends the sessions and streams of the parties that have left a call.
-func (a *Authority) endFormerParties(room cluster.Room) {
-	if isCallRoom(room.Name) {
-		a.leases.endIf(leaseKey{byRoom, room.Name}, func(b bearer, _ string) bool { return b.method() == viaCall && !isMember(room, b.identity) })
-	}
 }

@@ -14,6 +14,7 @@ var (
 	errRootGone      = &problem.Error{Type: "token-revoked", Detail: "The password, membership, invite or key that this token came from is no longer valid. Join again."}
 	errJoinRefused   = &problem.Error{Type: "join-refused"}
 	errLocked        = &problem.Error{Type: "room-locked"}
+	errChatLocked    = &problem.Error{Type: "room-locked", Detail: "Only the room's participants and moderators have its events and messages while it is locked. Give a bot the grant `moderate`."}
 	errNoIdentity    = &problem.Error{Type: "field-invalid", Detail: "identity is missing."}
 )
 

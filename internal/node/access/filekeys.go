@@ -30,8 +30,9 @@ type FileKeys struct{ authority *Authority }
 // fileOwner is the encrypted content of a key.
 type fileOwner struct {
 	parent
-	Room   string `json:"room"`
-	Static bool   `json:"static,omitempty"`
+	Room     string      `json:"room"`
+	Static   bool        `json:"static,omitempty"`
+	SignedBy auth.Signer `json:"signer,omitzero"`
 	// Operator is set for an administrator of all rooms; see Principal.Allows.
 	Operator bool `json:"operator,omitempty"`
 	// Link is the ID of the recording link that obtained the key. It replaces all other fields.
@@ -42,7 +43,7 @@ type fileOwner struct {
 // recording. It is empty if authentication is off. The result is the same for an
 // hour, so a page that polls does not restart its player.
 func (f *FileKeys) Sign(ctx context.Context, p Principal, room, recording string, part int) (string, error) {
-	return f.sign(ctx, fileOwner{parent: p.asParent(), Room: room, Static: p.Static, Operator: p.AllowsEverywhere(auth.Admin)}, recording, part)
+	return f.sign(ctx, fileOwner{parent: p.asParent(), Room: room, Static: p.Static, SignedBy: p.SignedBy, Operator: p.AllowsEverywhere(auth.Admin)}, recording, part)
 }
 
 // SignForLink is Sign for the holder of a link. The URL ends with the link.
@@ -93,6 +94,7 @@ func (f *FileKeys) Valid(ctx context.Context, query url.Values, recording, part 
 			return exists
 		})
 	}
+	f.authority.verifiers().KeySet.Await(ctx, owner.SignedBy)
 	return f.mayRecord(owner)
 }
 
@@ -129,7 +131,7 @@ func (f *FileKeys) open(query url.Values, recording, part string) (_ *fileOwner,
 
 // mayRecord reports whether the token that a key describes still has the grant record.
 func (f *FileKeys) mayRecord(owner *fileOwner) bool {
-	p := Principal{Static: owner.Static}
+	p := Principal{Static: owner.Static, SignedBy: owner.SignedBy}
 	p.TokenID, p.Identity, p.Issued, p.Expires = owner.TokenID, owner.Identity, owner.Issued, owner.Expires
 	p.Grants = p.claims(owner.Room, []auth.Grant{auth.Record}).Grants()
 	if owner.Operator {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,13 +42,21 @@ func (i Invite) matches(secret string) bool {
 }
 
 // Invites manages the invites of all rooms.
-type Invites struct{ registry *cluster.Node }
+type Invites struct {
+	registry    *cluster.Node
+	guestGrants func(cluster.Room) []auth.Grant
+}
 
 // Prepare validates and returns a new invite and its secret. It can have the room's
 // guest grants; unless its creator is an administrator, only those that the creator
 // has. Nil grants select all of these, and a nil expiry selects a week.
 func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Grant, expires *time.Time) (invite Invite, secret string, err error) {
-	now, allowed := time.Now().UTC(), GuestGrants(lookupRoom(s.registry, room))
+	now := time.Now().UTC()
+	settings := lookupRoom(s.registry, room)
+	allowed := s.guestGrants(settings)
+	if settings.Revision == 0 && grants != nil { // the invite registers the room, with these guests
+		allowed = RoomGrants()
+	}
 	own := filter(allowed, func(g auth.Grant) bool { return creator.Allows(room, auth.Admin) || creator.Allows(room, g) })
 	if len(own) == 0 {
 		return invite, "", MissingGrant(room, append(allowed, auth.Admin)...)
@@ -64,6 +73,8 @@ func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Gr
 		return invite, "", err
 	}
 	switch {
+	case slices.Contains(grants, auth.Publish) && !slices.Contains(allowed, auth.Publish):
+		return invite, "", problem.InvalidField("The guests of this room can only watch. %s", guestsRemedy(room))
 	case len(grants) == 0 || !containsAll(own, grants):
 		return invite, "", problem.InvalidField("grants must be one or more of %q, which the room's guests and this token allow.", own)
 	case expiryErr != nil:

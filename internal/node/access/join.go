@@ -17,8 +17,8 @@ type JoinRequest struct {
 	Identity, Name string
 	Credentials    Credentials
 	Invite         string
-	Previous       string // an earlier room token, whose admission from the waiting room continues
-	PassLock       bool   // a moderator asks for a token that passes the room's lock
+	Previous       string // an earlier room token, whose publications and admission the new one keeps
+	PassLock       bool   // a moderator asks for a token that passes the room's lock and waiting room
 	// Password compares the caller's password with a hash, at the same cost if the
 	// hash is empty. It is nil if the caller sent no password.
 	Password func(hash string) (bool, error)
@@ -119,17 +119,17 @@ func (j *join) admit() (Principal, error) {
 	case j.Identity == "":
 	case isMember(j.room, j.Identity) && a.Policy.ProofOf(j.room) == ProofName:
 		return guest(viaMemberName, RoomGrants(), time.Time{}), nil
-	case proved && (holder.Member || !containsAll(GuestGrants(j.room), holder.roomGrants(j.Room))):
+	case proved && (holder.Member || !containsAll(a.GuestGrants(j.room), holder.roomGrants(j.Room))):
 		return holder, nil // a member, or a token that allows more than guests have
 	case a.isOpen(j.room):
 		return j.guest(viaOpenRoom, RoomGrants(), time.Time{}), nil
 	case j.Password != nil:
 		right, err := j.Password(j.room.PasswordHash)
 		if right || err != nil {
-			return guest(viaPassword(j.room.PasswordHash), GuestGrants(j.room), time.Time{}), err
+			return guest(viaPassword(j.room.PasswordHash), a.GuestGrants(j.room), time.Time{}), err
 		}
 	}
-	can := intersect(j.invite.Grants, GuestGrants(j.room))
+	can := intersect(j.invite.Grants, a.GuestGrants(j.room))
 	switch {
 	case j.invited && len(can) > 0 && j.Identity != "":
 		return guest(viaInvite(j.invite.ID), can, j.invite.Expires), nil
@@ -170,6 +170,7 @@ func (j *join) withToken() (Principal, error) {
 	p.Claimed = p.Identity != root.Identity && !root.Allows(j.Room, auth.Moderate)
 	p.Member = !p.Claimed && isMember(j.room, p.Identity)
 	p.Parent, p.Static = new(root.asParent()), root.Static
+	p.SignedBy = root.SignedBy
 	if p.Identity == root.Identity || !root.Static { // the name of a key is not that of its users
 		p.Name = cmp.Or(p.Name, root.Name)
 	}

@@ -16,7 +16,7 @@ import (
 // change of the system clock.
 const clockInterval = 500 * time.Millisecond
 
-// lease ends a session or an event stream when its token expires or is revoked.
+// lease ends a session or an event stream when its token expires, is revoked or is withdrawn.
 type lease struct {
 	room   string
 	opened time.Time
@@ -233,6 +233,7 @@ func (l *leases) renew(session string, to bearer, validate func(old bearer) erro
 	if to.tokenID != x.bearer.tokenID {
 		x.before = append(x.before, x.bearer)
 	}
+	to.needs = x.bearer.needs
 	x.bearer = to
 	x.before = x.earlier(time.Now())
 	l.link(x)

@@ -31,6 +31,7 @@ type modelCredential struct {
 type modelSession struct {
 	of    *modelCredential
 	ended bool
+	withdrawn bool // its credential has not allowed it at some time
 }
 
 // model is the reference for one room. It shares no logic with the package.
@@ -207,7 +208,8 @@ func (m *model) verify() {
 		m.expect("room token in another room", c.tickets != nil && p.Allows("other", auth.Subscribe), false)
 	}
 	for _, s := range m.sessions {
-		m.expect("end of the session of "+s.of.id, s.ended, m.revoked(s.of))
+		s.withdrawn = s.withdrawn || !m.allows(s.of, auth.Subscribe)
+		m.expect("end of the session of "+s.of.id, s.ended, s.withdrawn)
 	}
 }
 

@@ -54,19 +54,11 @@ func (a *Authority) Warnings(room cluster.Room) []string {
 	if room.Listed && !p.IsPublic(room) && !a.isOpen(room) {
 		warnings = append(warnings, "listed has no effect: only public rooms are listed.")
 	}
-	if !authentication && room.PasswordHash == "" && len(GuestGrants(room)) < len(RoomGrants()) {
-		warnings = append(warnings, "guests has no effect: without authentication, a room that has no password is open to every client.")
-	}
 	return append(warnings, a.waitingWarnings(room)...)
 }
 
 // RoomGrants returns the grants that a room token can have.
 func RoomGrants() []auth.Grant { return []auth.Grant{auth.Publish, auth.Subscribe} }
-
-// GuestGrants returns the grants that the room's password or an invite gives.
-func GuestGrants(room cluster.Room) []auth.Grant {
-	return filter(RoomGrants(), func(g auth.Grant) bool { return len(room.Guests) == 0 || slices.Contains(room.Guests, string(g)) })
-}
 
 // lookupRoom returns a room's settings, which are the defaults if it is not registered.
 func lookupRoom(registry *cluster.Node, name string) cluster.Room {

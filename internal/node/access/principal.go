@@ -42,6 +42,8 @@ type lineage struct {
 	Since time.Time `json:"since,omitzero"`
 	// Parent is the key or JWT that the caller joined with.
 	Parent *parent `json:"parent,omitempty"`
+	// SignedBy names the key that verified the root, if that is a JWT.
+	SignedBy auth.Signer `json:"signer,omitzero"`
 	// GuestID is the ID of a room token that only identifies the caller, because
 	// the room requires no credentials.
 	GuestID string `json:"guest,omitempty"`
@@ -87,6 +89,8 @@ type bearer struct {
 	tokenID, identity string
 	issued, expires   time.Time // zero: unknown, never
 	lineage
+	// needs has the grants in its room on which a session or event stream depends.
+	needs []auth.Grant
 
 	// Set only for a room's event stream.
 	operator bool       // revocations in one room do not end it; see Principal.Allows
@@ -100,6 +104,9 @@ func (p Principal) bearer() bearer {
 	}
 	return b
 }
+
+// hasRoomToken reports whether the bearer has joined, if only to be identified in an open room.
+func (b bearer) hasRoomToken() bool { return b.Joined || b.GuestID != "" }
 
 // revocableID returns the token ID by which a revocation names the bearer.
 func (b bearer) revocableID() string { return cmp.Or(b.tokenID, b.GuestID) }

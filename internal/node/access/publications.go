@@ -15,7 +15,7 @@ const reservationTime = 30 * time.Second
 
 var errPublicationHeld = &problem.Error{
 	Type:   "publication-busy",
-	Detail: "Another participant holds this publication or has just dropped from it. Publish to the URL that join returned, or under another name.",
+	Detail: "Another participant holds this publication or has just dropped from it. Publish to the URL that join returned, or under another name. To take over your own, join with its room token as `previous`.",
 }
 
 var errPublicationStored = &problem.Error{
@@ -68,10 +68,15 @@ func (s *Sessions) checkName(a *Admission, room cluster.Room) error {
 
 // mayReplace reports whether the offer may take a publication from its holder.
 func (a *Admission) mayReplace(holder Participant) bool {
-	if !a.bearer.Joined {
+	b := a.bearer
+	if !b.hasRoomToken() {
 		return true
 	}
-	return (a.bearer.identity == holder.Identity || a.replace) && (!a.bearer.Claimed || holder.Claimed)
+	isSame := b.identity == holder.Identity
+	if b.Claimed && b.method() != viaMemberName { // any guest can claim any identity
+		isSame = b.participant() == holder
+	}
+	return (isSame || a.replace) && (!b.Claimed || holder.Claimed)
 }
 
 // displaces reports whether the offer takes precedence over a guest's that has not
@@ -131,8 +136,8 @@ func (p *publications) release(a *Admission, cause session.Cause, now time.Time)
 	case session.CauseNoICE, session.CausePrivateAddress, session.CauseICERefused, session.CauseRelayRefused, session.CauseOneWay,
 		session.CauseDTLSTimeout, session.CauseDTLSFailed, session.CauseNoProfile, session.CauseFingerprint:
 		return // it never connected
-	case session.CauseDeleted, session.CausePeerClosed:
-		// A guest that leaves frees the name. Encoders also send DELETE before they reconnect.
+	case session.CauseDeleted, session.CausePeerClosed, session.CauseExpired:
+		// A guest that leaves, or whose token cannot be continued, frees the name. Encoders also send DELETE before they reconnect.
 		if a.bearer.Claimed {
 			return
 		}

@@ -28,10 +28,13 @@ const (
 	viaToken      method = "t"
 )
 
+// passwordPrefix begins the method of a join with a password.
+const passwordPrefix = "p"
+
 // viaPassword identifies a password by a digest of its salted hash.
 func viaPassword(hash string) method {
 	sum := sha256.Sum256([]byte(hash))
-	return method("p" + hex.EncodeToString(sum[:6]))
+	return method(passwordPrefix + hex.EncodeToString(sum[:6]))
 }
 
 func viaInvite(id string) method { return method("i" + id) }

@@ -17,15 +17,26 @@ const syncTimeout = 2 * time.Second
 // if p or its root was revoked, or if the root no longer exists.
 func (a *Authority) Check(p Principal) (Principal, error) {
 	name, _ := p.Room()
+	p, err := a.checkRoot(p, name, func() cluster.Room { return lookupRoom(a.registry, name) })
+	if err != nil {
+		return Principal{}, err
+	}
+	return a.revoked.restrict(p)
+}
+
+// checkRoot is Check without revocations. settings returns those of the room that p is for.
+func (a *Authority) checkRoot(p Principal, name string, settings func() cluster.Room) (Principal, error) {
 	switch {
+	case !a.verifiers().trusts(p.SignedBy):
+		return Principal{}, errRootGone
 	case p.Joined:
-		can, err := a.rootGrants(p, lookupRoom(a.registry, name))
+		can, err := a.rootGrants(p, settings())
 		if err != nil {
 			return Principal{}, err
 		}
 		p.Grants = p.claims(name, intersect(p.roomGrants(name), can)).Grants()
 	case p.Static:
-		key, ok := a.verifiers().Static.Lookup(p.TokenID)
+		key, ok := a.verifiers().staticKey(p.TokenID)
 		if !ok {
 			return Principal{}, errRootGone
 		}
@@ -36,10 +47,10 @@ func (a *Authority) Check(p Principal) (Principal, error) {
 			return Principal{}, errNoStreamKey
 		}
 		p.keyCreator = key.Creator
-	case a.withdrawn(p.bearer(), name):
+	case p.Public && !a.Policy.IsPublic(settings()):
 		return Principal{}, errNoCredentials
 	}
-	return a.revoked.restrict(p)
+	return p, nil
 }
 
 // CheckAgain is Check for the caller of a running request, which may have needed no credentials.
@@ -53,6 +64,7 @@ func (a *Authority) CheckAgain(p Principal) (Principal, error) {
 
 // checkCurrent is Check for a credential that another node may have just issued.
 func (a *Authority) checkCurrent(ctx context.Context, p Principal) (checked Principal, err error) {
+	a.verifiers().KeySet.Await(ctx, p.SignedBy)
 	_, stale := a.evaluate(ctx, func() bool {
 		checked, err = a.Check(p)
 		return err == nil || errors.Is(err, errRevoked)
@@ -103,7 +115,7 @@ func (a *Authority) rootGrants(p Principal, room cluster.Room) ([]auth.Grant, er
 	can, valid := RoomGrants(), true
 	var key Principal
 	if p.Static {
-		key.Grants, valid = a.verifiers().Static.Lookup(p.Parent.TokenID)
+		key.Grants, valid = a.verifiers().staticKey(p.Parent.TokenID)
 		if !valid {
 			return nil, errRootGone
 		}
@@ -118,9 +130,9 @@ func (a *Authority) rootGrants(p Principal, room cluster.Room) ([]auth.Grant, er
 	case m == viaToken: // not renewable, and it expires with the JWT or webhook token
 	case invited:
 		_, valid = a.Invites.get(room.Name, id)
-		can = GuestGrants(room)
+		can = a.GuestGrants(room)
 	default:
-		can, valid = GuestGrants(room), room.PasswordHash != "" && m == viaPassword(room.PasswordHash)
+		can, valid = a.GuestGrants(room), room.PasswordHash != "" && m == viaPassword(room.PasswordHash)
 	}
 	if !valid {
 		return nil, errRootGone
@@ -130,22 +142,3 @@ func (a *Authority) rootGrants(p Principal, room cluster.Room) ([]auth.Grant, er
 
 // isOpen reports whether the room requires no credentials at all.
 func (a *Authority) isOpen(room cluster.Room) bool { return !a.Enabled() && room.PasswordHash == "" }
-
-// withdrawn reports whether the bearer's invite or stream key was deleted, or its public room
-// was made private. Unlike a password change, these end running sessions.
-func (a *Authority) withdrawn(b bearer, room string) bool {
-	if b.StreamKey != "" {
-		_, valid := a.StreamKeys.get(room, b.StreamKey)
-		return !valid
-	}
-	if id, invited := b.method().invite(); invited {
-		_, valid := a.Invites.get(room, id)
-		return !valid && time.Now().Before(b.expires)
-	}
-	return b.Public && !a.Policy.IsPublic(lookupRoom(a.registry, room))
-}
-
-// endsLease reports whether a change other than a revocation ends the bearer's connections.
-func (a *Authority) endsLease(b bearer, room string) bool {
-	return a.withdrawn(b, room) || a.removals.voids(b, room) && mustWait(lookupRoom(a.registry, room), b.identity)
-}

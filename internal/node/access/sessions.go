@@ -84,6 +84,7 @@ func (a *Admission) IsPublic() bool { return a.bearer.Public }
 func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []Participant) (labels session.Labels, done func(), err error) {
 	a := &Admission{bearer: p.bearer(), quota: s.policy.quotaOf(p.bearer(), from), publication: publicationKey{room: target.Room}}
 	a.holder, a.ended = p.Holder(target.Room, from), make(chan struct{})
+	a.bearer.needs = []auth.Grant{target.Action}
 	room := lookupRoom(s.registry, target.Room)
 	a.generation, a.callEnded = generation(room), CallEnded(s.registry, target.Room)
 	if target.Action == auth.Publish {
@@ -102,7 +103,7 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 			a.account.Close()
 		}
 	}
-	if a.quota == (quotaKey{}) {
+	if a.quota == (quotaKey{}) && !a.bearer.hasRoomToken() {
 		return labels, done, nil
 	}
 	a.replace = room.Replace
@@ -113,6 +114,9 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 	defer s.mu.Unlock()
 	if !s.publications.available(a, time.Now()) || slices.ContainsFunc(remote, func(holder Participant) bool { return !a.mayReplace(holder) }) {
 		return labels, nil, errPublicationHeld
+	}
+	if a.quota == (quotaKey{}) {
+		return labels, done, nil
 	}
 	if err := s.policy.checkQuota(a, room, s.quotas[a.quota]); err != nil {
 		return labels, nil, err

@@ -19,7 +19,7 @@ func (f *fixture) tenant(rooms auth.Pattern) string {
 // joinAndKick lets a moderator join a user and kick it, and returns the user's token.
 func (f *fixture) joinAndKick(moderator, room, identity string) string {
 	ctx := f.t.Context()
-	token := must(f.Join(ctx, JoinRequest{Room: room, Identity: identity, Credentials: bearerToken(moderator)})).Token
+	token := must(f.Join(ctx, JoinRequest{Room: room, Identity: identity, Credentials: bearerToken(moderator), PassLock: true})).Token
 	f.leases.open("s", room, must(f.Authenticate(ctx, bearerToken(token))).bearer(), func(session.Cause) {})
 	if err := f.Sessions.Kick(ctx, "s", room, func(session.Cause) {}); err != nil {
 		f.t.Fatal(err)

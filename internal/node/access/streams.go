@@ -22,6 +22,8 @@ const (
 func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-chan struct{}, done func()) {
 	ended, b := make(chan struct{}), p.bearer()
 	b.operator = p.AllowsEverywhere(auth.Admin)
+	// What a stream shows depends on its grants. A client that keeps some of them connects again.
+	b.needs = filter([]auth.Grant{auth.Publish, auth.Subscribe, auth.Moderate, auth.Admin}, func(g auth.Grant) bool { return p.Allows(room, g) })
 	if p.onlyPresent {
 		p.Admitted = time.Time{}
 	}

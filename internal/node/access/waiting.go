@@ -111,7 +111,9 @@ func (j *join) complete(ctx context.Context, p Principal) (Joined, error) {
 	if p.ByPresence && !a.isAdmitted(p, j.Room) { // likewise
 		p.Admitted = time.Time{}
 	}
-	if a.moderates(j.caller, j.Room) || a.Enabled() && j.caller.Allows(j.Room, auth.Admin) { // a room token has neither grant
+	mayAdmit := a.moderates(j.caller, j.Room) || a.Enabled() && j.caller.Allows(j.Room, auth.Admin) // a room token has neither grant
+	joinsItself := p.Identity == j.caller.Identity
+	if mayAdmit && (j.PassLock || joinsItself) { // a backend may use such a token to join its users
 		p.admit()
 	}
 	p, err := a.checkAdmitted(ctx, p, j.Room)
@@ -130,9 +132,10 @@ func (j *join) complete(ctx context.Context, p Principal) (Joined, error) {
 }
 
 // inherit continues the caller's previous room token, if that is valid and was obtained in
-// the same way. The new token keeps its ID, so that one removal revokes both.
+// the same way. The new token keeps its ID, so that one removal revokes both, and it can replace
+// the publications of the previous one.
 func (j *join) inherit(ctx context.Context, p Principal) (_ Principal, continued bool) {
-	if j.Previous == "" || !j.room.WaitingRoom {
+	if j.Previous == "" {
 		return p, false
 	}
 	old, err := parse(ctx, j.authority.keys.tokens, j.Previous)

@@ -83,7 +83,7 @@ func newCaller(t *testing.T, n *node, s scenario) *caller {
 // addRoom creates a room whose own limits do not restrain the caller.
 func (c *caller) addRoom() {
 	name := fmt.Sprint("acme-", len(c.rooms))
-	settings := fmt.Sprintf(`{"name":%q,"max_publications":1000,"wait":true,"rtsp":true,"public":%t%s}`,
+	settings := fmt.Sprintf(`{"name":%q,"max_publications":1000,"wait":true,"rtsp":true,"guests":["publish","subscribe"],"public":%t%s}`,
 		name, c.credential == anonymous, c.output.settings)
 	if len(c.rooms) >= roomBurst {
 		time.Sleep(roomInterval)

@@ -7,11 +7,11 @@ import { readDVR } from './dvrfields.js';
 import { Problem, asProblem } from '../client/problem.js';
 import { problemText } from '../shared/widgets.js';
 
-/** @type {API.RoomChange} no invite to such a room, and no later password, lets a viewer publish */
-const STREAM = { wait: true, hls: true, guests: ['subscribe'] };
+/** @type {API.RoomChange} */
+const STREAM = { wait: true, hls: true };
 export const TASKS = {
   broadcast: { access: 'public', preset: STREAM },
-  meeting: { access: 'private', preset: {} },
+  meeting: { access: 'private', preset: { guests: ['publish', 'subscribe'] } },
   camera: { access: 'private', preset: STREAM },
 };
 

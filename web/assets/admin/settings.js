@@ -9,7 +9,7 @@ import { keepText } from './dvrfields.js';
 
 /** @type {Settings} */
 export const DEFAULTS = {
-  name: '', public: false, locked: false, password: '', guests: ['publish', 'subscribe'], members: [], member_proof: '',
+  name: '', public: false, locked: false, password: '', guests: ['subscribe'], members: [], member_proof: '',
   wait: false, record: 'off', conflict: 'reject', program: null, max_viewers: 0, max_publications: 0, history: 0,
   transcode: 'off', hls: false, latency: 'auto', program_audio: null, backup: null, mix: null,
   direct: 'off', waiting_room: false, e2ee: false, rtsp: false, title: '', poster: '', listed: false,

@@ -32,7 +32,7 @@ export class Entry {
     this.#onJoined = onJoined;
     // A moderator's mute follows the identity, so a reload must not change it.
     this.#identity = new TabValue(`sluice.identity:${meeting.room}`);
-    // With this room token, a user who was admitted does not wait again after a reload.
+    // With this room token, a user who reloads gets its publications back, and does not wait again.
     this.#previous = new TabValue(`sluice.token:admitted:${meeting.room}`);
     meeting.on('draw', ({ admission }) => { if (admission && admission !== this.#previous.value) this.#previous.value = admission; });
     $input('token').value = meeting.credentials.token;

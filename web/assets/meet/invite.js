@@ -17,7 +17,7 @@ export function offerInvites(meeting, host) {
   for (const id of ['invite', 'open-invites', 'invite-others']) {
     $(id).addEventListener('click', () => {
       $input('call-link').value = pageLink(base, 'meet', room);
-      if (mayInvite()) new InviteDialog({ api, base, room, pages: ['meet'] }).open();
+      if (mayInvite()) new InviteDialog({ api, base, room, pages: ['meet'], isMeeting: true }).open();
       else $('link-dialog', HTMLDialogElement).showModal();
     });
   }

@@ -51,11 +51,15 @@ export class Access extends EventTarget {
   }
 
   async #join() {
-    // A publisher that reloads needs the same identity to get its publication name back.
+    // A publisher that reloads needs the same identity and its last room token to get its publication name back.
     const identity = new TabValue('sluice.guest');
     identity.value ||= guestIdentity();
-    const membership = new Membership({ base: this.#base, room: this.#room, identity: identity.value, invite: this.#invite });
+    const previous = new TabValue(`sluice.token:guest:${this.#room}`);
+    const membership = new Membership({ base: this.#base, room: this.#room, identity: identity.value, invite: this.#invite, previous: previous.value });
+    const remember = () => { previous.value = membership.token; };
     await membership.join();
+    remember();
+    membership.addEventListener('renewed', remember);
     membership.addEventListener('renewed', () => this.dispatchEvent(new CustomEvent('renewed', { detail: membership.token })));
     return membership;
   }

@@ -3,6 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
+import { asProblem } from '../client/problem.js';
 import { embedCode, pageLink } from './links.js';
 import { copyOnClick, createElement, setText, show } from './ui.js';
 import { onClick, problemText } from './widgets.js';
@@ -27,6 +28,7 @@ export const canInvite = (grants) => grants.includes('admin') || (grants.include
  * @property {string} room
  * @property {string} [roomTitle]
  * @property {(keyof typeof PAGES)[]} pages to show links for
+ * @property {boolean} [isMeeting] guests should publish if the room allows it
  * @property {boolean} [viewOnly] create only invites that cannot publish
  * @property {boolean} [lasting] suggest the longest validity
  * @property {string} [publication] the publication that the links refer to
@@ -161,18 +163,37 @@ export class InviteDialog extends SecretDialog {
     const viewOnly = Object.assign(createElement('input'), { type: 'checkbox', checked: fixed, disabled: fixed });
     const check = createElement('label', 'check', 'View only');
     check.prepend(viewOnly);
+    const remedy = createElement('p', 'guests-remedy small', 'This invite is view only, because the room’s guests or your own token cannot publish. '
+      + 'To let guests speak, open the room’s Settings on the admin page, choose “Do both” under Guests, and create a new invite.');
+    remedy.setAttribute('role', 'status');
+    show(remedy, false);
     super({
       title: `Invite to ${options.roomTitle ?? room}`,
       noun: 'Invite',
       audience: 'Anyone who has it can enter unless the room is locked.',
       revokeHint: 'Also disconnects its guests',
       lasting,
-      controls: [check],
-      create: async (fields) => withLinks(await api.createInvite(room, { ...fields, grants: viewOnly.checked ? ['subscribe'] : undefined }), options),
+      controls: [check, remedy],
+      create: async (fields) => {
+        /** @param {string[]} [grants] by default, all that the room and the token allow */
+        const create = (grants) => api.createInvite(room, { ...fields, grants });
+        const invite = viewOnly.checked ? await create(['subscribe']) : await createForMeeting(create, options);
+        show(remedy, !viewOnly.checked && !invite.grants.includes('publish'));
+        return withLinks(invite, options);
+      },
       list: async () => (await api.invites(room)).map((invite) => ({ ...invite, allows: invite.grants.includes('publish') ? 'Can publish' : 'View only' })),
       revoke: (id) => api.revokeInvite(room, id),
     });
   }
+}
+
+/**
+ * Asks for both grants in a meeting, because the guests of a room that the invite creates would otherwise only watch.
+ * @template T @param {(grants?: string[]) => Promise<T>} create @param {Options} options @returns {Promise<T>}
+ */
+function createForMeeting(create, { isMeeting }) {
+  if (!isMeeting) return create();
+  return create(['publish', 'subscribe']).catch((error) => (asProblem(error).status === 400 ? create() : Promise.reject(error)));
 }
 
 /** @param {API.Invite & {secret: string}} invite @param {Options} options @returns {NewSecret} */

@@ -90,7 +90,7 @@ func TestE2EEncryptedCallWithFirefox(t *testing.T) {
 
 // The host creates the key and invites a guest, who joins late and switches layers.
 func TestE2EEncryptedCall(t *testing.T) {
-	r := startEncryptedRoom(t, `"e2ee":true`)
+	r := startEncryptedRoom(t, `"e2ee":true,"guests":["publish","subscribe"]`)
 	host := r.open(r.node.URL + "/meet/secret?auto=1&name=Ann&fps=10#token=owner-key")
 	host.WaitText("#no-key", "your link has no key")
 	host.SaveScreenshot("encryption-no-key")

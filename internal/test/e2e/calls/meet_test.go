@@ -18,7 +18,7 @@ import (
 func TestE2EMeet(t *testing.T) {
 	// Adaptation would pause the video of a browser that is short of CPU.
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
-	harness.CallAPI(t, "POST", node.URL+"/v1/rooms", map[string]any{"name": harness.MeetRoom, "password": harness.MeetPassword}, http.StatusCreated, nil)
+	harness.CallAPI(t, "POST", node.URL+"/v1/rooms", map[string]any{"name": harness.MeetRoom, "password": harness.MeetPassword, "guests": []string{"publish", "subscribe"}}, http.StatusCreated, nil)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 
 	var guests []*harness.Guest

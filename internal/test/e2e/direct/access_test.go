@@ -23,7 +23,7 @@ func TestE2ECallRevealsNoAddressWhileDirectIsOff(t *testing.T) {
 }
 
 func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
-	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto","password":"not for guests"`)
+	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto","password":"not for guests","guests":["publish","subscribe"]`)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	invited := func(name, grants string) *harness.Guest {
 		var invite struct{ Secret string }

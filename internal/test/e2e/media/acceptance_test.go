@@ -97,7 +97,7 @@ func readFile(t *testing.T, name string) []byte {
 // publishes, and a viewer receives its packets.
 func checkGuestPlayback(t *testing.T, url string) {
 	t.Helper()
-	harness.RequestWithToken(t, "POST", url+"/v1/rooms", "operator-key", `{"name":"seen","password":"correct horse","wait":true}`, http.StatusCreated)
+	harness.RequestWithToken(t, "POST", url+"/v1/rooms", "operator-key", `{"name":"seen","password":"correct horse","guests":["publish","subscribe"],"wait":true}`, http.StatusCreated)
 	join := func(identity string) (in fixture.JoinResponse) {
 		t.Helper()
 		body := harness.RequestWithToken(t, "POST", url+"/v1/rooms/seen/join", "", fmt.Sprintf(`{"identity":%q,"password":"correct horse"}`, identity), http.StatusCreated)

@@ -88,6 +88,12 @@ func TestE2EInviteLink(t *testing.T) {
 	guest.NavigateBy(`location.reload()`)
 	guest.Until(fmt.Sprintf(`window.sluice?.call?.key === %q && window.sluice.call.camera?.state === 'connected'`, identity))
 
+	// A guest who may no longer publish stays in the meeting.
+	host.Until(`(await fetch('/v1/rooms/call', {method: 'PATCH', body: '{"guests":["subscribe"]}',
+		headers: {Authorization: 'Bearer owner-key', 'Content-Type': 'application/json'}})).ok`)
+	guest.WaitText("#state", "view only")
+	guest.Until(harness.Tile("Host", "camera") + `?.dataset.frames === 'true' && !window.sluice.call.camera`)
+
 	host.Click(".invite-list button")
 	host.WaitText(".invite-list", "No active invites")
 	guest.WaitText("#over-title", "withdrawn")
@@ -119,6 +125,7 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 	p.Click(".invite")
 	invite := p.CreateInvite("meet")
 	p.Until(`!q('[name=publish]')`)
+	p.WaitText(".guests-remedy", "Do both")
 	var embed string
 	p.Run(`q('[name=embed]').value.match(/src="(.*?)"/)[1]`, &embed)
 	p.Until(`(await fetch('/v1/rooms/show', {method: 'PATCH', body: '{"password":"open sesame"}',
@@ -202,6 +209,7 @@ func TestE2EAdminGrants(t *testing.T) {
 	p.Click(".back")
 	p.Click("#new-room")
 	p.Fill("#room-name", "stage")
+	p.Click(`[name=guests][value="publish,subscribe"]`)
 	p.SaveScreenshot("admin-new-room")
 	p.Click("#room-save")
 	p.Click("[data-room=stage] .more-actions")

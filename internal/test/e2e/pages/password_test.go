@@ -15,7 +15,7 @@ import (
 // password into the pages.
 func TestE2EPasswordOnPages(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
-	resp, err := http.Post(node.URL+"/v1/rooms", "application/json", strings.NewReader(`{"name":"team","password":"correct horse"}`))
+	resp, err := http.Post(node.URL+"/v1/rooms", "application/json", strings.NewReader(`{"name":"team","password":"correct horse","guests":["publish","subscribe"]}`))
 	if err != nil {
 		t.Fatal(err)
 	}

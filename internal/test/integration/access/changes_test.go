@@ -199,10 +199,10 @@ func TestAccessChangesReachEveryHolder(t *testing.T) {
 		},
 		{"lock", guest, set(`{"locked":true}`), outcomes{works, works, locked, works, works, works, locked, locked, unused, works}},
 		{"waiting room on", guest, on, outcomes{works, works, works, works, works, works, outside, outside, unused, ends}},
-		{"password change", guest, set(`{"password":"another one"}`), outcomes{revoked, "join-refused", revoked, works, revoked, works, revoked, revoked, works, works}},
+		{"password change", guest, set(`{"password":"another one"}`), outcomes{revoked, "join-refused", revoked, ends, ends, ends, revoked, revoked, ends, ends}},
 		{
 			"member removed", func(u *accessUser) { u.enterAsGuest(`{"identity":"chair"}`) }, set(`{"members":[]}`),
-			outcomes{revoked, "join-refused", revoked, works, revoked, works, revoked, revoked, works, works},
+			outcomes{revoked, "join-refused", revoked, ends, ends, ends, revoked, revoked, ends, ends},
 		},
 		{"member removed with a waiting room", func(u *accessUser) {
 			on(u)

@@ -190,7 +190,7 @@ func TestRoomTokens(t *testing.T) {
 				admin = ""
 			}
 			for _, room := range []string{"demo", "other"} {
-				n.CreateRoom(t, admin, `{"name":"`+room+`","password":"correct horse"}`)
+				n.CreateRoom(t, admin, `{"name":"`+room+`","password":"correct horse","guests":["publish","subscribe"]}`)
 			}
 			token := n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
 			for _, tc := range []struct{ path, token, want string }{
@@ -245,7 +245,7 @@ func TestDerivedTokenIsLimitedByParent(t *testing.T) {
 func TestRenewal(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, fixture.WithTokens(t))
-	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"],"member_proof":"name"}`)
+	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","guests":["publish","subscribe"],"members":["anna"],"member_proof":"name"}`)
 	change := func(body string) {
 		t.Helper()
 		if a := n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders("all-admin-key"), body); a.StatusCode != http.StatusOK {
@@ -338,7 +338,7 @@ func TestEarlyTokenDoesNotBypassPassword(t *testing.T) {
 func TestLock(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, fixture.WithTokens(t))
-	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"],"member_proof":"name"}`)
+	n.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","guests":["publish","subscribe"],"members":["anna"],"member_proof":"name"}`)
 	bob := n.Join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
 	if a := n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders("moderate-key"), `{"locked":true}`); a.StatusCode != http.StatusOK || !fixture.Decode[fixture.RoomJSON](t, a).Locked {
 		t.Fatalf("lock: got %d %s", a.StatusCode, a.Body)

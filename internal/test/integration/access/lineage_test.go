@@ -85,8 +85,7 @@ func TestAccessTokensEndWithPasswordAndMembership(t *testing.T) {
 		b.Offer("token-revoked", "/whip/demo/x", in.Token)
 		b.Call("token-revoked", "POST", "/v1/rooms/demo/messages", in.Token, `{"text":"x"}`)
 		b.Call("token-revoked", "GET", strings.TrimPrefix(in.Events, b.Node.URL()), "", "")
-		b.WantCause(session, "")
-		b.Call("", "DELETE", session, in.Token, "")
+		b.AwaitCause(session, "token-revoked")
 	}
 }
 

@@ -39,7 +39,7 @@ func TestAccessGuestCannotTakePublications(t *testing.T) {
 		b.Offer("", "/whip/demo/g", guest)
 		b.WantCause(squatter, "publication-busy")
 		b.Offer("publication-busy", "/whip/demo/g", impostor)
-		b.Offer("", "/whip/demo/g", b.Guest("g")) // a guest reconnects
+		b.Offer("", "/whip/demo/g", guest) // it reconnects
 		b.Set(`{"conflict":"replace"}`)
 		b.Offer("", "/whip/demo/g", impostor)
 		b.Offer("publication-busy", "/whip/demo", impostor)

@@ -231,7 +231,7 @@ func TestWaitingRoomInACluster(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
 		nodes := fixture.StartNodes(t, 2, fixture.WithKeys(t), fixture.WithICEServers(t), fixture.HLSWithoutFFmpeg)
 		first, second := fixture.Room{T: t, Node: nodes[0]}, fixture.Room{T: t, Node: nodes[1]}
-		second.Node.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"pw-123456","wait":true,"hls":true,"waiting_room":true}`)
+		second.Node.CreateRoom(t, "all-admin-key", `{"name":"demo","password":"pw-123456","guests":["publish","subscribe"],"wait":true,"hls":true,"waiting_room":true}`)
 		second.WantKeptOut("not-admitted", fixture.Mint(t, fixture.ClaimsWith("eve", "demo", auth.Publish, auth.Subscribe)))
 		ann := second.Knock("", fixture.WithPassword("ann"))
 		first.AdmitAll()

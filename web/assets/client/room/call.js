@@ -156,7 +156,8 @@ export class Call extends EventTarget {
     const notice = this.#endNotice(event);
     const before = this.room;
     this.room = withoutMix(reduce(before, event));
-    if (notice) return this.end(notice);
+    if (notice) this.#endUnlessNarrowed(notice);
+    if (this.#stopped) return undefined;
     if (this.room !== before) this.#syncPlayers();
     this.dispatchEvent(new CustomEvent('event', { detail: event }));
     if (event.type === 'message' && event.data.to) {
@@ -240,7 +241,7 @@ export class Call extends EventTarget {
       if (this[which] !== publisher || this.#stopped) return;
       // A kick also revokes the token, so the room event that reports it does not arrive.
       const notice = change.state === 'retrying' ? noticeForEnd(publisher.cause) : null;
-      if (notice) return this.end(notice);
+      if (notice) return this.#endUnlessNarrowed(notice);
       if (change.state === 'refused' && change.problem) this.#onRefused(change.problem, () => this[which]?.start());
       this.dispatchEvent(new CustomEvent('publishing', { detail: { which, change } }));
       return undefined;
@@ -322,6 +323,11 @@ export class Call extends EventTarget {
     await this.#membership.renew();
     if (!this.#stopped) retry();
     return undefined;
+  }
+
+  /** Ends the call, unless a session was revoked only because the token has lost one of its grants. @param {import('../problem.js').Notice} notice */
+  async #endUnlessNarrowed(notice) {
+    if (notice !== NOTICES.revoked || !await this.#membership.narrow()) this.end(notice);
   }
 
   #onRenewed() {

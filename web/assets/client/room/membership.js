@@ -128,7 +128,7 @@ export class Membership extends EventTarget {
    * @param {string} [options.password]
    * @param {string} [options.invite] the invite's secret
    * @param {import('../../../types/sluice.js').Token} [options.token] the user's own token
-   * @param {string} [options.previous] an earlier room token of the user, which may have passed the waiting room
+   * @param {string} [options.previous] an earlier room token of the user, whose publications and admission the next one keeps
    */
   constructor({ base, room, name, identity, password, invite, token = '', previous = '' }) {
     super();
@@ -197,7 +197,7 @@ export class Membership extends EventTarget {
     const joined = await response.json();
     this.joined = joined;
     this.waiting = null;
-    if (joined.waiting_room) this.#previous = joined.token;
+    this.#previous = joined.token;
     this.token = joined.token ?? '';
     trackToken(this);
     this.identity = joined.identity ?? this.#body.identity;
@@ -215,10 +215,11 @@ export class Membership extends EventTarget {
     this.#timer = this.#stopped ? 0 : window.setTimeout(() => this.renew(), ms);
   }
 
-  /** Has the token record that the user was in the call when the waiting room was switched on. */
-  keepAdmission() {
-    this.#previous = this.token;
-    this.renew();
+  /** Renews the token after one of its sessions was revoked. @returns {Promise<boolean>} whether it has only lost a grant */
+  async narrow() {
+    const isValid = await this.join(this.token).then(() => !this.waiting, () => false);
+    if (isValid && !this.#stopped) this.dispatchEvent(new Event('renewed'));
+    return isValid;
   }
 
   /** Renews the token now. Concurrent calls share one attempt. */

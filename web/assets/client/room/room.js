@@ -87,7 +87,7 @@ export class Room extends EventTarget {
   get notice() { return this.#notice; }
   get identity() { return this.#membership.identity; }
   get grants() { return this.#membership.grants; }
-  get admission() { return this.#membership.joined?.waiting_room ? this.#membership.token : ''; }
+  get admission() { return this.#membership.token; }
   get participants() { return this.#current().participants; }
   get publications() { return this.#current().publications; }
   get direct() { return this.#direct?.summary ?? null; }
@@ -147,7 +147,9 @@ export class Room extends EventTarget {
     call.on('event', (event) => {
       this.#model = null; // in a crowded room, "change" comes later
       if (event.type === 'snapshot') this.#setState('connected');
-      if (['snapshot', 'room.changed'].includes(event.type) && call.room.waitingRoom && !this.admission) membership.keepAdmission();
+      // The new token records that the user was in the call when the waiting room was switched on.
+      const lacksAdmission = call.room.waitingRoom && !membership.joined?.waiting_room;
+      if (['snapshot', 'room.changed'].includes(event.type) && lacksAdmission) membership.renew();
       this.#emit('event', event);
     });
     call.on('publishing', ({ which, change: { state, problem = null, notice = null, retryMs = 0 } }) => {
