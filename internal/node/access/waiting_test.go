@@ -49,7 +49,7 @@ func TestRemovalReachesAnotherNode(t *testing.T) {
 	f := newFixture(t)
 	must(f.registry.CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "r", WaitingRoom: true}))
 	moderator := f.tenant("r")
-	spare := must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(moderator)})).Token
+	spare := must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(moderator), PassLock: true})).Token
 	admitted := must(f.Offer(t.Context(), bearerToken(spare), "r", auth.Subscribe))
 	before, done := f.WatchRoom(admitted, "r", true)
 	defer done()
@@ -62,5 +62,5 @@ func TestRemovalReachesAnotherNode(t *testing.T) {
 	<-before
 	<-after
 	f.want(spare, auth.Subscribe, "not-admitted")
-	f.want(must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(moderator)})).Token, auth.Subscribe, "")
+	f.want(must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(moderator), PassLock: true})).Token, auth.Subscribe, "")
 }

@@ -305,6 +305,16 @@ func TestUnreachableKeySetEndsNoSession(t *testing.T) {
 	})
 }
 
+func TestRoomTokenOfANewKeyWorksOnEveryNode(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		s := startSite(t)
+		time.Sleep(30 * time.Second) // between two fetches of the key set
+		s.keySet.rotate(t, "two")
+		s.edge.Offer("", "/whep/demo", s.owner.Join(s.keySet.sign(t, userClaims("pat")), `{}`))
+	})
+}
+
 func TestPasswordEndsSessionsOfAnOpenRoom(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
