@@ -66,9 +66,13 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	if len(held) > 0 {
 		room = slices.MaxFunc(held, byLoad).owner.Room
 	}
+	caches, queues := l.shrinkable(entries)
+	spread := l.load() > l.shortAt() && sumHoldings(caches) > l.largest.load
 	shrinking := queuesOf(l.lagging(entries, l.largest))
 	for _, e := range held {
-		shrinking = slices.AppendSeq(shrinking, e.withParts())
+		if e.use != HTTP || !spread { // no request is evicted for larger caches
+			shrinking = slices.AppendSeq(shrinking, e.withParts())
+		}
 	}
 	if l.load()-l.aboutToBeDropped(shrinking) > l.limit.Load() {
 		shrinking = append(shrinking, l.httpAccounts()...)
@@ -76,8 +80,6 @@ func (l *Ledger) balance() (pause time.Duration, room string) {
 	limit, critical := l.limit.Load(), l.pressure == Critical
 	over := l.load() > limit
 	shrinks := l.shrink(shrinking)
-	caches, queues := l.shrinkable(entries)
-	spread := l.load() > l.shortAt() && sumHoldings(caches) > l.largest.load
 	pause = l.rankingInterval()
 	l.mu.Unlock()
 	for _, shrink := range shrinks {

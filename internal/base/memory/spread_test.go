@@ -61,6 +61,21 @@ func TestSmallCachesLeaveRoomForNewWork(t *testing.T) {
 	})
 }
 
+func TestSmallCachesShrinkBeforeHTTP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLedger(t, nil)
+		for i := range 300 {
+			history(l, smallClient(i), mib/4)
+		}
+		requests := l.Open(Owner{}, HTTP)
+		requests.Set(15 * mib)
+		settle()
+		if u := l.Usage(0); requests.Allowance() != unlimited || u.Ratio > 0.8 {
+			t.Errorf("got an allowance of %d for HTTP at %.2f of the limit, want the histories to shrink instead", requests.Allowance(), u.Ratio)
+		}
+	})
+}
+
 func TestSmallQueuesAreDroppedBeforeASessionEnds(t *testing.T) {
 	for name, size := range publisherSizes {
 		t.Run(name, func(t *testing.T) {
