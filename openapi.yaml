@@ -1712,7 +1712,8 @@ paths:
         only a colon is a keepalive. `room.ended` is the last event; do not reconnect after it.
 
         **The audience.** A client without `publish`, `moderate` or `admin` receives no other viewer's sessions, and only the participants
-        who can publish or moderate. Its `seq` skips the events about the others, and `unlisted` is their number.
+        who can publish or moderate. Its `seq` skips the events about the others, and `unlisted` is their number. After a change of
+        grants, start again without `Last-Event-ID`.
 
         **WebSocket.** An upgrade request receives the same events, one per text message. To resume, set `last_event_id` to the
         snapshot's `life`, a hyphen and the last `seq`. The client may send `{"type":"message","ref":...}` with the fields of a

@@ -42,6 +42,7 @@ export async function run() {
   const { bearer } = await import('../assets/client/token.js');
   equal('bearer', [bearer(''), bearer('t')], [{}, { Authorization: 'Bearer t' }]);
   await truncatedAnswer(await import('../assets/client/session.js'));
+  await changedGrants(await import('../assets/client/roomevents.js'));
   stats(await import('../assets/client/stats.js'));
   uiHelpers(await import('../assets/shared/ui.js'), await import('../assets/client/options.js'), await import('../assets/client/format.js'));
   layout(await import('../assets/meet/tiles/layout.js'));
@@ -650,6 +651,27 @@ function fallback({ fallbackReason }, { parseIndex }) {
     { isPrivate: true, codecs: ['avc1.42c01e,mp4a.40.2'], hasVideo: true });
   equal('public playlist without video', parseIndex('#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,CODECS="opus"\ng/a.m3u8\n'),
     { isPrivate: false, codecs: ['opus'], hasVideo: false });
+}
+
+/** @param {typeof import('../assets/client/roomevents.js')} roomevents */
+async function changedGrants({ RoomEvents }) {
+  const real = window.fetch;
+  /** @type {(string | null)[]} */
+  const lastIDs = [];
+  const events = new RoomEvents('https://x/events', () => '', { grants: () => (lastIDs.length < 2 ? ['subscribe'] : ['publish', 'subscribe']) });
+  try {
+    await new Promise((resolve) => {
+      window.fetch = async (_, options) => {
+        if (lastIDs.push(new Headers(options?.headers).get('Last-Event-ID')) === 3) resolve(null);
+        return new Response('id: life-1\nevent: snapshot\ndata: {"type":"snapshot","data":{}}\n\n');
+      };
+      events.start();
+    });
+  } finally {
+    events.stop();
+    window.fetch = real;
+  }
+  equal('a stream resumes only with the same grants', lastIDs, [null, 'life-1', null]);
 }
 
 /** @param {typeof import('../assets/client/room/roster.js')} roster */

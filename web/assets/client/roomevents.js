@@ -87,6 +87,8 @@ export class RoomEvents extends EventTarget {
   #url;
   #token;
   #triesSocket;
+  #grants;
+  #lastGrants = ''; // those of the previous attempt
   /** @type {WebSocket | null} set while it is open */
   #socket = null;
   /** @type {Map<string, (problem: Problem | null) => void>} the requests that wait for a reply, by ref */
@@ -98,10 +100,11 @@ export class RoomEvents extends EventTarget {
 
   /**
    * @param {string | (() => string)} url @param {() => string} token called for each attempt
-   * @param {{socket?: boolean}} [options] socket: try a WebSocket first
+   * @param {{socket?: boolean, grants?: () => readonly string[]}} [options] socket: try a WebSocket first; grants: those of the token
    */
-  constructor(url, token, { socket = false } = {}) {
+  constructor(url, token, { socket = false, grants = () => [] } = {}) {
     super();
+    this.#grants = grants;
     this.#triesSocket = socket;
     this.#url = typeof url === 'string' ? () => url : url;
     this.#token = token;
@@ -140,6 +143,10 @@ export class RoomEvents extends EventTarget {
   async #run(signal) {
     const backoff = new Backoff({ firstMs: 300, maxMs: 8000 });
     while (!signal.aborted) {
+      // The grants decide who is listed, so other grants need a new snapshot.
+      const grants = this.#grants().join();
+      if (grants !== this.#lastGrants) this.#parser = new StreamParser();
+      this.#lastGrants = grants;
       let minDelayMs = this.#parser.retryMs;
       try {
         // A WebSocket does not tell why it failed to open. The stream does, and passes proxies that refuse upgrades.

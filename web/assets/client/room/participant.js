@@ -26,10 +26,10 @@ export class LocalParticipant {
   /** The public ID, or '' before the stream has opened and after leave(). */
   id = '';
 
-  /** @param {{events: string, token: string}} membership read again for each request */
+  /** @param {{events: string, token: string, grants: readonly string[]}} membership read again for each request */
   constructor(membership) {
     this.#membership = membership;
-    this.events = new RoomEvents(() => this.#streamURL(), () => membership.token, { socket: true });
+    this.events = new RoomEvents(() => this.#streamURL(), () => membership.token, { socket: true, grants: () => membership.grants });
     this.events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
   }
 
