@@ -56,6 +56,9 @@ type expected struct {
 	// Only ed8f56ca and later releases have these.
 	DVR   []dvrRoom     `json:"dvr"` // on the node's disk
 	Store *storeContent `json:"store"`
+
+	// Only e2c85941 and later releases have this.
+	Init *initContent `json:"init"`
 }
 
 type exchange struct {

@@ -66,7 +66,7 @@ func TestPin(t *testing.T) {
 	g.start(sealing)
 	g.observe(finished, interrupted)
 	g.observeComposed(composed)
-	g.want.DVR = []dvrRoom{g.observeDVR("dvr-in-snapshot"), g.observeDVR("dvr-in-log"), g.observeDVR(encoderRoom)}
+	g.want.DVR = []dvrRoom{g.observeDVR("dvr-in-snapshot"), g.observeDVR("dvr-in-log"), g.observeDVR(encoderRoom), g.observeOpusDVR()}
 	g.want.Deliveries = map[string]string{}
 	for id, body := range received.Range {
 		var event struct{ Time time.Time }
@@ -79,6 +79,7 @@ func TestPin(t *testing.T) {
 	g.observeExports(out)
 	g.observeRemotes(out)
 	g.observeStore(out)
+	g.observeInitialized(out)
 	text, err := json.MarshalIndent(g.want, "", " ")
 	must(t, err)
 	g.write(out, "expected.json", string(text)+"\n")
@@ -184,6 +185,8 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 
 	g.writeStore()
 	g.writeEncoderDVR()
+	g.writeOpusDVR()
+	g.writeInitialized()
 
 	g.start(sealing)
 	g.addVersion5("changes-in-snapshot")
