@@ -119,7 +119,28 @@ func readExpected(t *testing.T, release string) (want expected) {
 	if min(len(want.Registry), len(want.Files), len(want.Frames), len(want.Deliveries)) == 0 {
 		t.Fatal("expected.json has an empty section")
 	}
+	correctGuests(want.Registry)
 	return want
+}
+
+// correctGuests applies a changed default to the pinned list of rooms. Up to 0.6.0, the guests of a room
+// that did not set guests could publish. They now only watch if it is public, or has a stream key or a source.
+func correctGuests(exchanges []exchange) {
+	has := func(items string) bool {
+		return slices.ContainsFunc(exchanges, func(e exchange) bool { return e.Status == http.StatusOK && strings.HasPrefix(e.Request.Path, items) })
+	}
+	for _, e := range exchanges {
+		if e.Request.Path != "/v1/rooms" {
+			continue
+		}
+		for _, item := range e.Response.(object)["items"].([]any) {
+			room := item.(object)
+			api := fmt.Sprint("/v1/rooms/", room["name"])
+			if room["public"] == true || has(api+"/keys") || has(api+"/sources/") {
+				room["guests"] = []any{"subscribe"}
+			}
+		}
+	}
 }
 
 // unpack extracts a release's data.zip into a new directory.
