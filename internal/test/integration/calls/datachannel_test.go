@@ -51,13 +51,11 @@ func TestDataChannelsCarryMessages(t *testing.T) {
 		}
 
 		b.Set(`{"password":"another password"}`)
-		viewer.Say("after the password changed")
-		if f := viewer.Next("error"); !strings.Contains(f.Text, `"status":401`) {
-			t.Errorf("got %s, want 401", f.Text)
-		}
+		viewer.Await(webrtc.DataChannelStateClosed)
+		b.Node.WaitMetric(t, "sluice_data_channels 1")
 		b.Node.Revoke(t, "all-admin-key", `{"identity":"chair"}`)
 		publisher.Await(webrtc.DataChannelStateClosed)
-		b.Node.WaitMetric(t, "sluice_data_channels 1")
+		b.Node.WaitMetric(t, "sluice_data_channels 0")
 	})
 }
 
