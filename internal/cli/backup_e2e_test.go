@@ -73,7 +73,7 @@ func TestRestoredNodeHasTheSameKeys(t *testing.T) {
 		if got := contentOf(t, "admin.txt"); got != admin {
 			t.Errorf("got the admin key %q, want %q", got, admin)
 		}
-		sluice(t, loopbackFlags(t, "--data", "sluice-data")...).expect(t, 1, "without authentication")
+		sluice(t, loopbackFlags(t, "--data", "sluice-data")...).expect(t, 1, "no authentication is configured")
 		n := startConfigured(t)
 		rooms := roomsOf(t, n.URL())
 		rooms("list --token=").expect(t, 2, "A token is required")
