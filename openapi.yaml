@@ -468,7 +468,7 @@ paths:
     parameters:
       - { $ref: "#/components/parameters/room" }
       - { name: ttl, in: query, schema: { type: integer, minimum: 1, maximum: 86400, default: 86400 }, description: The longest validity in seconds. }
-      - { name: record, in: query, schema: { type: boolean }, description: "`true` gives `dvr_url` a key, even in a public room, for all DVR video that the token may see, also by its grant `record`. Do not give that URL to viewers." }
+      - { name: record, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`true` gives `dvr_url` a key, even in a public room, for all DVR video that the token may see, also by its grant `record`. Do not give that URL to viewers." }
     get:
       tags: [hls]
       summary: Get an HLS URL that needs no token

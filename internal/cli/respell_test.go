@@ -69,6 +69,7 @@ simulcast: «false|off|0|NO»
 record-keep: «168h|7d|1 week|7 Days»
 record-min-free: «3GiB|3G|3 gib|3072Mi»
 max-rooms: «4000|4,000|"4000"|4000.0»
+open: true
 trusted-proxies: «192.0.2.1/32,10.0.0.0/8|192.0.2.1, 10.0.0.0/8|[192.0.2.1, "10.0.0.0/8"]|192.0.2.1 10.0.0.0/8,»
 `, true, func(path string, _ []byte) (any, error) {
 			cfg, err := gateway.LoadFile(path)

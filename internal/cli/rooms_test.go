@@ -205,6 +205,7 @@ func TestRoomInvites(t *testing.T) {
 		t.Errorf("got the expiry %v, want two days from now", invite.Expires)
 	}
 	expires := timestamp(start.Add(time.Hour))
+	rooms("update demo --guests publish,subscribe", token...).expect(t, 0)
 	rooms("invite create demo --expires "+expires, token...).expect(t, 0, "/meet/demo#invite=", "publish,subscribe", expires)
 	if out := rooms("invite create demo --grants subscribe", token...).stdout; !strings.Contains(out, "/play/") || strings.Contains(out, "/publish/") {
 		t.Errorf("got %q for a viewer's invite, want a link to play and none to publish", out)

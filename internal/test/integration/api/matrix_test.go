@@ -245,7 +245,7 @@ func TestAccessMatrix(t *testing.T) {
 		t.Run(caller, func(t *testing.T) {
 			t.Parallel()
 			b := fixture.Room{T: t, Node: fixture.Start(t, fixture.WithKeys(t))}
-			b.Node.CreateRoom(t, "all-admin-key", `{"name":"demo","wait":true}`)
+			b.Node.CreateRoom(t, "all-admin-key", `{"name":"demo","wait":true,"guests":["publish","subscribe"]}`)
 			session := b.Offer("", "/whep/demo", fixture.Mint(t, fixture.ClaimsWith("ann", "demo", auth.Subscribe)))
 			token := matrixToken(b, caller)
 			last := []string{"DELETE /s/:session", "POST /v1/rooms/:room/end", "DELETE /v1/rooms/:room"} // the others need these

@@ -113,10 +113,13 @@ func TestHLSAudienceChange(t *testing.T) {
 					}
 				}
 				owner.CreateRoom(t, admin, `{"name":"demo","hls":true,`+c.closed+`}`)
+				encoder := token
 				if c.noCredentials {
-					token = fixture.Room{T: t, Node: owner}.Guest("host")
+					b := fixture.Room{T: t, Node: owner}
+					token = b.Guest("viewer")
+					encoder = b.StreamKey().Secret // it outlasts the password
 				}
-				r := startRehearsal(t, owner, token)
+				r := startRehearsal(t, owner, encoder)
 				hlsAwaitOwner(t, nodes)
 				private := fixture.HLSOpen(t, edge, fixture.BearerOf(token)...)
 				files := r.end(t, edge, private, func() { set(c.open) })
