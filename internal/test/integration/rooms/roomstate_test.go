@@ -140,7 +140,7 @@ func TestRoomsSurviveRestart(t *testing.T) {
 		keep := func(c *gateway.Config) { c.Data = data }
 		n := fixture.Start(t, keep, fixture.WithTokens(t))
 		const admin = "all-admin-key"
-		n.CreateRoom(t, admin, `{"name":"demo","password":"correct horse","members":["anna"],"member_proof":"name","wait":true,"conflict":"replace","max_viewers":3,"max_publications":2,"history":7,"program":"cam","locked":true}`)
+		n.CreateRoom(t, admin, `{"name":"demo","password":"correct horse","guests":["publish","subscribe"],"members":["anna"],"member_proof":"name","wait":true,"conflict":"replace","max_viewers":3,"max_publications":2,"history":7,"program":"cam","locked":true}`)
 		n.CreateRoom(t, admin, `{"name":"gone"}`)
 		n.Do(t, "DELETE", "/v1/rooms/gone", fixture.JSONHeaders(admin), "")
 		n.Do(t, "PATCH", "/v1/rooms/demo", fixture.JSONHeaders(admin), `{"locked":false}`)
