@@ -2,28 +2,24 @@ package room
 
 import (
 	"context"
-	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
 )
 
-// withGuests returns r with its guests set. If it has none, they get no grant that they lack before
-// or after the change.
+// withGuests returns r with its guests set. If it has none, they keep the grants that they had before
+// the change.
 func (s *Service) withGuests(r, before cluster.Room) cluster.Room {
 	if len(r.Guests) > 0 {
 		return r
 	}
-	had := s.guestGrants(before)
-	for _, grant := range s.guestGrants(r) {
-		if slices.Contains(had, grant) {
-			r.Guests = append(r.Guests, string(grant))
-		}
+	for _, grant := range s.guestGrants(before) {
+		r.Guests = append(r.Guests, string(grant))
 	}
 	return r
 }
 
-// StoreGuests stores the guests of a room that has none. Call it before deleting a stream key or a
-// source, which could otherwise let the guests publish; see access.Authority.GuestGrants.
+// StoreGuests stores the guests of a room that has none. Call it before adding or deleting a stream key
+// or a source, which would otherwise change their grants; see access.Authority.GuestGrants.
 func (s *Service) StoreGuests(ctx context.Context, name string) error {
 	r, registered := s.node.Registry.Room(name)
 	if !registered || len(r.Guests) > 0 {

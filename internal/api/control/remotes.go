@@ -141,6 +141,9 @@ func (h *Remotes) patch(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Remotes) put(w http.ResponseWriter, r *api.Request) error {
+	if err := h.Rooms.StoreGuests(r.Context(), r.Room()); err != nil {
+		return err
+	}
 	change, err := h.readChange(w, r)
 	if err != nil {
 		return err

@@ -53,6 +53,9 @@ func (h *StreamKeys) create(w http.ResponseWriter, r *api.Request) error {
 	if err := r.ReadJSON(w, &body); err != nil {
 		return err
 	}
+	if err := h.Rooms.StoreGuests(r.Context(), r.Room()); err != nil {
+		return err
+	}
 	key, secret, err := h.Keys.Create(r.Context(), r.Caller, r.Room(), body.Name)
 	if err != nil {
 		return err

@@ -147,7 +147,7 @@ func (a *Authority) applyEntry(c cluster.Change) {
 	switch {
 	case c.Entry.Table == removalTable && isPut:
 		a.removals.apply(*c.Entry)
-	case c.Entry.Table == inviteTable && !isPut, item.Kind == cluster.StreamKeyItem, item.Kind == cluster.SourceItem:
+	case !isPut && (c.Entry.Table == inviteTable || item.Kind == cluster.StreamKeyItem):
 		// The sessions of a deleted room end with the cause "room-ended" instead.
 		if _, exists := a.registry.Room(c.Entry.Room); exists {
 			a.endWithdrawn(leaseKey{byRoom, c.Entry.Room})

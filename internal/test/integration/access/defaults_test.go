@@ -54,33 +54,35 @@ func TestGuestsOfStoredRooms(t *testing.T) {
 	addSource := func(b fixture.Room) {
 		b.Call("", "PUT", source, "all-admin-key", `{"url":"rtsp://127.0.0.1:9/cam","on_demand":true}`)
 	}
+	addKey := func(b fixture.Room) { b.StreamKey() }
+	deleteKey := func(b fixture.Room) {
+		id := b.Node.Registry().Items(cluster.StreamKeyItem, "demo")[0].Name
+		b.Call("", "DELETE", "/v1/rooms/demo/keys/"+id, "all-admin-key", "")
+	}
+	set := func(change string) func(fixture.Room) { return func(b fixture.Room) { b.Set(change) } }
 	for name, c := range map[string]struct {
-		public bool
-		change func(fixture.Room)
-		want   string
+		stored, change func(fixture.Room)
+		want           string
 	}{
-		"meeting":      {false, func(fixture.Room) {}, guestsDoBoth},
-		"renamed":      {false, func(b fixture.Room) { b.Set(`{"title":"Weekly"}`) }, guestsDoBoth},
-		"made public":  {false, func(b fixture.Room) { b.Set(`{"public":true}`) }, guestsWatch},
-		"public":       {true, func(fixture.Room) {}, guestsWatch},
-		"made private": {true, func(b fixture.Room) { b.Set(`{"public":false}`) }, guestsWatch},
-		"stream key":   {false, func(b fixture.Room) { b.StreamKey() }, guestsWatch},
-		"source":       {false, addSource, guestsWatch},
-		"key deleted": {false, func(b fixture.Room) {
-			b.Call("", "DELETE", "/v1/rooms/demo/keys/"+b.StreamKey().ID, "all-admin-key", "")
-		}, guestsWatch},
-		"source deleted": {false, func(b fixture.Room) {
-			addSource(b)
-			b.Call("", "DELETE", source, "all-admin-key", "")
-		}, guestsWatch},
+		"a meeting is made public":   {set(`{}`), set(`{"public":true}`), guestsDoBoth},
+		"a meeting gets a key":       {set(`{}`), addKey, guestsDoBoth},
+		"a meeting gets a source":    {set(`{}`), addSource, guestsDoBoth},
+		"a public room is closed":    {set(`{"public":true}`), set(`{"public":false}`), guestsWatch},
+		"a broadcast loses its key":  {addKey, deleteKey, guestsWatch},
+		"a camera loses its source": {addSource, func(b fixture.Room) { b.Call("", "DELETE", source, "all-admin-key", "") }, guestsWatch},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sim.Run(t, func(t *testing.T) {
 				b := fixture.Room{T: t, Node: fixture.Start(t, fixture.WithKeys(t), fixture.WithDialLoopback)}
-				if _, err := b.Node.Registry().CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "demo", Public: c.public}); err != nil {
+				b.Node.CreateRoom(t, "all-admin-key", `{"name":"demo"}`)
+				c.stored(b)
+				room, _ := b.Node.Registry().Room("demo")
+				room.Guests = nil
+				if _, err := b.Node.Registry().UpdateRoom(t.Context(), cluster.Request{}, room, 0); err != nil {
 					t.Fatal(err)
 				}
+				b.WantText(b.Call("", "GET", "/v1/rooms/demo", "all-admin-key", ""), c.want)
 				c.change(b)
 				b.WantText(b.Call("", "GET", "/v1/rooms/demo", "all-admin-key", ""), c.want)
 			})
