@@ -84,7 +84,7 @@ func openModeration(g *Gateway) (feature, error) {
 			tokens := &control.Tokens{ICEServers: &iceserver.List{TURN: g.turn, External: g.secrets.externalICEServers}, SFU: g.sfu, BaseURL: g.url}
 			return append(
 				(&control.Waiting{Locate: locate, Node: g.node, Access: g.access, Tokens: tokens, Lists: lists}).Routes(),
-				(&control.Moderation{Locate: locate, Rooms: g.rooms, Muter: g.muter, Participants: g.participants}).Routes()...)
+				(&control.Moderation{Locate: locate, Rooms: g.rooms, Muter: g.muter, Participants: g.participants, Recordings: g.record.Requests}).Routes()...)
 		},
 	}, nil
 }

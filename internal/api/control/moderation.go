@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/record"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -17,6 +18,7 @@ type Moderation struct {
 	Rooms        *room.Service
 	Muter        *room.Muter
 	Participants *room.Participants
+	Recordings   *record.Requests
 }
 
 // Routes returns the routes of moderation.
@@ -57,5 +59,7 @@ func (h *Moderation) remove(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Moderation) end(w http.ResponseWriter, r *api.Request) error {
-	return noContent(w, h.Rooms.EndCall(r.Context(), r.Room()))
+	err := h.Rooms.EndCall(r.Context(), r.Room())
+	h.Recordings.StopWaiting(r.Context(), r.Room()) // also of a temporary room that a restart has removed
+	return noContent(w, err)
 }

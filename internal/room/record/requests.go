@@ -112,6 +112,15 @@ func (q *Requests) StopDeleted(ctx context.Context, m recording.Manifest) {
 	}
 }
 
+// StopWaiting ends the requests of a room that wait to be resumed.
+func (q *Requests) StopWaiting(ctx context.Context, room string) {
+	for _, r := range q.load(room) {
+		if _, isRunning := q.running(r.Latest.Options); !isRunning && !r.Stopped {
+			q.Stop(ctx, r.Latest)
+		}
+	}
+}
+
 // Find returns the first or the latest recording of a request, as it was while in progress.
 func (q *Requests) Find(id string) (recording.Manifest, bool) {
 	for _, r := range q.load("") {
@@ -142,7 +151,7 @@ func (q *Requests) Resume(room string) error {
 			}
 			continue
 		}
-		if q.hasEnded(r, ended) {
+		if q.hasEnded(r, ended) || q.isOfFormerRoom(r) {
 			continue
 		}
 		if _, err := q.archive.Resume(r.Latest); err != nil && !errors.Is(err, recording.ErrNotLive) && !errors.Is(err, recording.ErrRunning) {
@@ -220,6 +229,15 @@ func (q *Requests) hasEnded(r *request, ended map[string]recording.Manifest) boo
 	pending := ended[keyOf(&r.Latest)]
 	latest, _ := q.archive.Latest(r.Latest.Room, r.Latest.SeriesID())
 	return r.isEndedBy(&pending) || r.isEndedBy(&latest)
+}
+
+// isOfFormerRoom reports whether a request is for a temporary room, and a room of that name was
+// created after its last recording had ended.
+func (q *Requests) isOfFormerRoom(r *request) bool {
+	settings, _ := q.registry.Room(r.Latest.Room)
+	latest, _ := q.archive.Latest(r.Latest.Room, r.Latest.SeriesID())
+	hasEnded := latest.ID == r.Latest.ID && !latest.Ended.IsZero()
+	return r.entry.Room == "" && hasEnded && settings.Created.After(latest.Ended.Time)
 }
 
 func (q *Requests) flush(ctx context.Context, room string) {

@@ -64,11 +64,11 @@ func TestGuestsOfStoredRooms(t *testing.T) {
 		stored, change func(fixture.Room)
 		want           string
 	}{
-		"a meeting is made public":   {set(`{}`), set(`{"public":true}`), guestsDoBoth},
-		"a meeting gets a key":       {set(`{}`), addKey, guestsDoBoth},
-		"a meeting gets a source":    {set(`{}`), addSource, guestsDoBoth},
-		"a public room is closed":    {set(`{"public":true}`), set(`{"public":false}`), guestsWatch},
-		"a broadcast loses its key":  {addKey, deleteKey, guestsWatch},
+		"a meeting is made public":  {set(`{}`), set(`{"public":true}`), guestsDoBoth},
+		"a meeting gets a key":      {set(`{}`), addKey, guestsDoBoth},
+		"a meeting gets a source":   {set(`{}`), addSource, guestsDoBoth},
+		"a public room is closed":   {set(`{"public":true}`), set(`{"public":false}`), guestsWatch},
+		"a broadcast loses its key": {addKey, deleteKey, guestsWatch},
 		"a camera loses its source": {addSource, func(b fixture.Room) { b.Call("", "DELETE", source, "all-admin-key", "") }, guestsWatch},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -55,8 +55,11 @@ func TestStandaloneNodeResumesARecording(t *testing.T) {
 		isStopped bool
 		offAir    time.Duration // before the node stops
 		downtime  time.Duration
+		after     func(fixture.RecordingClient) // the restart
 		resumes   bool
 	}{
+		"the meeting is ended": {after: func(a fixture.RecordingClient) { a.Node.Do(a.T, "POST", "/v1/rooms/demo/end", nil, "") }},
+		"a new room":           {after: func(a fixture.RecordingClient) { a.Node.CreateRoom(a.T, "", `{"name":"demo"}`) }},
 		"restart":              {resumes: true},
 		"a client has stopped": {isStopped: true},
 		"the show is over":     {offAir: time.Minute},
@@ -81,6 +84,9 @@ func TestStandaloneNodeResumesARecording(t *testing.T) {
 				time.Sleep(c.downtime)
 
 				a.Node = fixture.Start(t, fixture.WithRecording, withData)
+				if c.after != nil {
+					c.after(a)
+				}
 				publishBriefly(a, nil)
 				a.Do(200, "POST", "/v1/recordings/"+first+"/stop", "")
 				list := a.Await("the recordings have ended", fixture.AllEnded)
