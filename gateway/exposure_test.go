@@ -43,6 +43,9 @@ func TestProxiedRequestsNeedAuthentication(t *testing.T) {
 			t.Errorf("%s: got %d %.200q, want a 403 that names --open", path, a.StatusCode, a.Body)
 		}
 		fixture.WantStatus(t, local, http.StatusOK, path, "X-Forwarded-For", "127.0.0.1")
+		for host, want := range map[string]int{"media.example.org": 403, "203.0.113.9:8080": 403, "localhost:8080": 200, "studio": 200} {
+			fixture.WantStatus(t, local, want, path, "Host", host)
+		}
 		fixture.WantStatus(t, open, http.StatusOK, path, remote...)
 		fixture.WantStatus(t, secured, http.StatusOK, path, append(remote, "Authorization", "Bearer all-admin-key")...)
 	}
