@@ -23,6 +23,10 @@ func parsePath(app, name string) (room, publication, key string) {
 		key = unescaped
 	}
 	room, publication, _ = strings.Cut(strings.Trim(path, "/"), "/")
+	for _, part := range []string{app, name} {
+		_, query, _ := strings.Cut(part, "?")
+		publication = bridge.WithPublicationParam(publication, query)
+	}
 	return room, publication, key
 }
 

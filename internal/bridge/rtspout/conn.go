@@ -182,6 +182,7 @@ func (c *conn) describe(ctx context.Context, req request) response {
 	path := strings.Trim(req.url.Path, "/")
 	r := bridge.Request{Protocol: bridge.RTSP, Key: req.key(), Remote: c.remote, Agent: req.agent}
 	r.Room, r.Publication, _ = strings.Cut(path, "/")
+	r.Publication = bridge.WithPublicationParam(r.Publication, req.url.RawQuery)
 	v, err := c.server.admit(ctx, r, c.Conn)
 	if err != nil {
 		return c.refusal(r, err)
