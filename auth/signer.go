@@ -5,7 +5,11 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 // Signer records what a JWT was verified against, so that its sessions and derived credentials can
@@ -53,4 +57,22 @@ func (j *JWKS) Trusts(s Signer) bool {
 // has reports whether the set has a key with the fingerprint. j.mu must be held.
 func (j *JWKS) has(fingerprint string) bool {
 	return slices.ContainsFunc(j.keys, func(k jwk) bool { return k.fingerprint == fingerprint })
+}
+
+// CheckSuccessor returns an error if a file that replaces that of k still has one of its secrets on a
+// line, but next, which was parsed from it, would no longer verify with that secret. k may be nil.
+func (k *Keys) CheckSuccessor(next *Keys, file []byte) error {
+	if k == nil {
+		return nil
+	}
+	plain, _ := text.Secret(file) // "" for a binary file
+	lines := strings.Split(plain, "\n")
+	for _, old := range k.keys {
+		secret, _ := old.public.([]byte)
+		isKept := old.alg == hs256 && slices.Contains(lines, string(secret))
+		if isKept && !next.Trusts(Signer{Key: old.fingerprint}) {
+			return fmt.Errorf("auth: a secret of the file would stop working: its other lines must be secrets of at least %d bytes too", minSecret)
+		}
+	}
+	return nil
 }

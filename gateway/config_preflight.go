@@ -64,7 +64,7 @@ func (c *Config) fileErrors() []error {
 	try(c.SRTPassphraseFile, func() error { _, err := c.srtPassphrase(); return err })
 	try(c.BrandLogo, func() error { _, err := c.loadLogo(); return err })
 	try(c.SecretKeyFile, func() error { _, err := c.secretKey(); return err })
-	try(c.AuthKeyFile, func() error { _, err := loadKeys(c.AuthKeyFile); return settingError("auth-key-file", err) })
+	try(c.AuthKeyFile, func() error { _, err := loadKeys(c.AuthKeyFile, nil); return settingError("auth-key-file", err) })
 	try(c.ICEServersFile, func() error {
 		_, _, err := iceserver.Load(c.ICEServersFile)
 		return settingError("ice-servers-file", err)
@@ -193,7 +193,7 @@ func (c *Config) inputWarnings() []error {
 		}
 	}
 	if statRegular(c.AuthKeyFile) != nil {
-		if keys, err := loadKeys(c.AuthKeyFile); err == nil && keys.Warning() != "" {
+		if keys, err := loadKeys(c.AuthKeyFile, nil); err == nil && keys.Warning() != "" {
 			warn("auth-key-file", c.AuthKeyFile, keys.Warning())
 		}
 	}

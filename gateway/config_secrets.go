@@ -42,12 +42,16 @@ func loadTokens(path string) (*auth.Tokens, error) {
 	return tokens, nil
 }
 
-func loadKeys(path string) (*auth.Keys, error) {
+// loadKeys reads a file of signing keys. current holds those in effect, and may be nil.
+func loadKeys(path string, current *auth.Keys) (*auth.Keys, error) {
 	text, err := bounded.ReadFile(path, bounded.MaxKey)
 	if err != nil {
 		return nil, err
 	}
 	keys, err := auth.ParseKeys(text)
+	if err == nil {
+		err = current.CheckSuccessor(keys, text)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -53,7 +53,7 @@ func (c *Config) readableFileWarnings() []doctor.Result {
 		files = append(files, c.ClusterCA)
 	}
 	if statRegular(c.AuthKeyFile) != nil {
-		if keys, err := loadKeys(c.AuthKeyFile); err == nil && keys.CanMint() {
+		if keys, err := loadKeys(c.AuthKeyFile, nil); err == nil && keys.CanMint() {
 			files = append(files, c.AuthKeyFile)
 		}
 	}

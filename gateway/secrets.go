@@ -91,6 +91,9 @@ func (s *secrets) externalICEServers() []iceserver.Server { return *s.iceServers
 // them are valid. Calls must not overlap.
 func (s *secrets) load(cfg *Config) error {
 	var files secretFiles
+	if cfg.AuthKeyFile != "" {
+		files.keys = s.files.keys // for read to compare with
+	}
 	if err := files.read(cfg, s.log); err != nil {
 		return err
 	}
@@ -142,7 +145,7 @@ func (f *secretFiles) read(cfg *Config, log *slog.Logger) error {
 		}
 	}
 	if cfg.AuthKeyFile != "" {
-		if keys, err := loadKeys(cfg.AuthKeyFile); isValid(settingError("auth-key-file", err)) {
+		if keys, err := loadKeys(cfg.AuthKeyFile, f.keys); isValid(settingError("auth-key-file", err)) {
 			if keys.HasPrivate() {
 				log.Warn("auth-key-file holds a private key; give nodes only the public key, so that a stolen file cannot sign tokens",
 					"file", cfg.AuthKeyFile, "do", "openssl pkey -in FILE -pubout")
