@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	"internal/broadcast/transcode":    {"github.com/pion"},
 	"internal/calls/direct":           {"golang.org/x/time"},
 	"internal/calls/presence":         {"github.com/coder/websocket", "golang.org/x/time"},
-	"internal/cli":                    {"golang.org/x/net/idna", "conformance", "bench", "github.com/alecthomas/kong", "golang.org/x/term", "golang.org/x/text"},
+	"internal/cli":                    {"golang.org/x/net/idna", "conformance", "bench", "recording/spool", "github.com/alecthomas/kong", "golang.org/x/term", "golang.org/x/text"},
 	"internal/node/access":            {"golang.org/x/crypto", "golang.org/x/text", "golang.org/x/time"},
 	"internal/node/httpx":             {"golang.org/x/sys"},
 	"internal/node/iceserver":         {"github.com/pion/turn"},
