@@ -130,7 +130,7 @@ func TestForwardedFramesCount(t *testing.T) {
 		greedy, honest := queue("192.0.2.1", 9), queue("192.0.2.2", 3)
 		wantUsed(t, m, 12*frameSize+2*queueSize)
 		others.Set(53 << 20)
-		synctest.Wait()
+		time.Sleep(2 * time.Second) // the ledger first waits for queues to shrink
 		others.Close()
 		select {
 		case <-greedy.ended():
