@@ -64,11 +64,6 @@ func TestDeleteImplicitSparesRegisteredRoom(t *testing.T) {
 	}
 }
 
-type anyRevision struct{}
-
-func (anyRevision) Check(uint64) error { return nil }
-func (anyRevision) Exact() bool        { return false }
-
 // An implicit room is deleted after another request has registered it, but before sync.
 func TestDeleteEndsRoomThatWasJustRegistered(t *testing.T) {
 	r := newTestReconciler(t)
