@@ -661,7 +661,8 @@ async function changedGrants({ RoomEvents }) {
   const events = new RoomEvents('https://x/events', () => '', { grants: () => (lastIDs.length < 2 ? ['subscribe'] : ['publish', 'subscribe']) });
   try {
     await new Promise((resolve) => {
-      window.fetch = async (_, options) => {
+      window.fetch = async (url, options) => {
+        if (url !== 'https://x/events') return real(url, options); // the page's own request
         if (lastIDs.push(new Headers(options?.headers).get('Last-Event-ID')) === 3) resolve(null);
         return new Response('id: life-1\nevent: snapshot\ndata: {"type":"snapshot","data":{}}\n\n');
       };
