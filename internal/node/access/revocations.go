@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 )
 
@@ -35,13 +36,15 @@ func keyOf(r cluster.Revocation) leaseKey {
 
 // matches reports whether a revocation applies to a token or its parent in a room.
 // For room "" only revocations without a room apply. A token without an issue time
-// counts as older than any revocation. If it has no expiry either, it is a static
+// counts as older than any revocation. If it has no expiry and names no user either, it is a
 // key, which a revocation must name.
 func matches(r cluster.Revocation, b bearer, room string) bool {
 	if b.Parent != nil && matches(r, b.Parent.bearer(), room) {
 		return true
 	}
-	if r.TokenID == "" && r.Identity == "" && b.issued.IsZero() && b.expires.IsZero() || r.Room != "" && b.operator {
+	isTimeless := b.issued.IsZero() && b.expires.IsZero()
+	isKey := isTimeless && (b.tokenID == "" || auth.OfOneToken(b.identity))
+	if r.TokenID == "" && r.Identity == "" && isKey || r.Room != "" && b.operator {
 		return false
 	}
 	return (r.TokenID == "" || r.TokenID == b.revocableID()) &&

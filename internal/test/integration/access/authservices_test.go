@@ -216,3 +216,20 @@ func TestAuthWebhook(t *testing.T) {
 		n.WantNoMetric(t, "sluice_auth_jwks_")
 	})
 }
+
+func TestRoomRevocationCoversWebhookTokensWithoutTimes(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "secrets")
+		fixture.WriteFile(t, file, fixture.HookSecret)
+		service := newAuthService(t)
+		b := fixture.StartRoom(t, func(c *gateway.Config) {
+			c.AuthWebhook = service.URL
+			c.AuthWebhookSecretFile = file
+		})
+		b.Call("", "GET", "/v1/rooms/demo", "known-1", "")
+		b.Node.Revoke(t, "all-admin-key", `{"room":"demo"}`)
+		b.Call("token-revoked", "GET", "/v1/rooms/demo", "known-1", "")
+		b.Call("", "GET", "/v1/rooms/demo", "admin-key-1", "")
+	})
+}
