@@ -29,8 +29,8 @@ type modelCredential struct {
 }
 
 type modelSession struct {
-	of    *modelCredential
-	ended bool
+	of        *modelCredential
+	ended     bool
 	withdrawn bool // its credential has not allowed it at some time
 }
 

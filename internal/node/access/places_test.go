@@ -10,7 +10,9 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-func provedUser(identity string) Principal { return Principal{Identity: identity, TokenID: "token of " + identity} }
+func provedUser(identity string) Principal {
+	return Principal{Identity: identity, TokenID: "token of " + identity}
+}
 
 // offer returns the labels of an offer to publish.
 func (f *fixture) offer(identity, room, publication string) session.Labels {

@@ -38,9 +38,7 @@ func (a *Authority) stillAdmits(b bearer, room cluster.Room) bool {
 	case showedNothing: // the room was open
 		return len(b.needs) == 0
 	}
-	p := Principal{lineage: b.lineage}
-	p.TokenID = b.tokenID
-	p.Identity = b.identity
+	p := Principal{TokenID: b.tokenID, Identity: b.identity, lineage: b.lineage}
 	p.Grants = p.claims(room.Name, b.needs).Grants()
 	p, err := a.checkRoot(p, room.Name, func() cluster.Room { return room })
 	return err == nil && !slices.ContainsFunc(b.needs, func(g auth.Grant) bool { return !p.Allows(room.Name, g) })

@@ -92,18 +92,12 @@ func TestGuestsOfStoredRooms(t *testing.T) {
 
 func TestGuestCannotReplaceItsNamesake(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T) fixture.Room{
-		"password": func(t *testing.T) fixture.Room { return fixture.StartRoom(t) },
-		"open room": func(t *testing.T) fixture.Room {
-			b := fixture.Room{T: t, Node: fixture.Start(t)}
-			b.Node.CreateRoom(t, "", `{"name":"demo"}`)
-			return b
-		},
-	} {
+	for name, room := range map[string]string{"password": fixture.DemoRoomJSON, "open room": `{"name":"demo"}`} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sim.Run(t, func(t *testing.T) {
-				b := start(t)
+				b := fixture.Room{T: t, Node: fixture.Start(t)}
+				b.Node.CreateRoom(t, "", room)
 				first := b.Guest("anna")
 				b.Publish("anna", first, "anna")
 				b.Offer("publication-busy", "/whip/demo/anna", b.Guest("anna"))
