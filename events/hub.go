@@ -297,6 +297,7 @@ func (h *Hub) sweep(now time.Time) {
 	for _, l := range h.all() {
 		l.mu.Lock()
 		l.removeDisconnected(now)
+		l.followers.sweep(now)
 		l.announceCount()
 		expired := l.endReason && !now.Before(l.endBy)
 		idle := l.idle() && now.Sub(l.active) >= h.cfg.Linger

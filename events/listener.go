@@ -19,6 +19,7 @@ type Listener struct {
 	seq           uint64 // of the last event returned by Take
 	once          sync.Once
 	holder        fairshare.Holder
+	owner         string // see ListenOptions
 
 	participant string    // its id, or ""
 	expires     time.Time // see Join
@@ -38,6 +39,7 @@ type Listener struct {
 // ListenOptions selects what a listener receives.
 type ListenOptions struct {
 	LastID    string  // see Hub.Listen
+	Owner     string  // as in Credential; see Hub.IsFollower
 	Transient bool    // it receives notices; implied by Join
 	Moderator bool    // it receives the notices for moderators
 	Join      *Join   // it belongs to a participant
@@ -101,7 +103,7 @@ func (h *Hub) ListenWith(room string, o ListenOptions) (*Listener, error) {
 		return nil, ErrClosed
 	}
 	seq, ok := l.parseLastID(o.LastID)
-	listener := &Listener{log: l, needsSnapshot: !ok, seq: seq, moderator: o.Moderator, holder: o.Holder, viewer: o.Viewer, unlisted: -1}
+	listener := &Listener{log: l, needsSnapshot: !ok, seq: seq, moderator: o.Moderator, holder: o.Holder, owner: o.Owner, viewer: o.Viewer, unlisted: -1}
 	if o.Join != nil {
 		if err := l.join(listener, *o.Join, created); err != nil {
 			h.wg.Done()
@@ -112,6 +114,7 @@ func (h *Hub) ListenWith(room string, o ListenOptions) (*Listener, error) {
 	if o.Transient || o.Join != nil {
 		l.addTransient(listener)
 	}
+	l.followers.connect(o.Owner)
 	l.listeners++
 	h.listeners.Add(1)
 	return listener, nil
@@ -135,6 +138,7 @@ func (l *Listener) Close() {
 		l.log.listeners--
 		l.log.active = time.Now()
 		l.log.removeTransient(l)
+		l.log.followers.disconnect(l.owner, l.log.hub.cfg.MaxListeners)
 		if m := l.log.members[l.participant]; m != nil && m.listener == l {
 			m.listener, m.leaveBy = nil, time.Now().Add(reconnectGrace)
 		}

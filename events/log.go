@@ -44,7 +44,8 @@ type roomLog struct {
 	writer  fairshare.Holder      // pays for account
 	writes  map[any]*pendingWrite // see chargeWrite
 
-	members     map[string]*member     // by participant id
+	members     map[string]*member // by participant id
+	followers   followers
 	transient   map[*Listener]struct{} // the listeners that receive notices
 	kept        map[string]kept        // by Notice.Field
 	keptVersion uint64                 // counts the changes of kept
@@ -57,7 +58,7 @@ func newRoomLog(h *Hub, room string) *roomLog {
 	return &roomLog{
 		hub: h, room: room, life: strings.ToLower(rand.Text()[:8]), active: time.Now(),
 		ring:    ring{maxEvents: h.cfg.MaxEvents, maxBytes: h.cfg.MaxBytes},
-		members: map[string]*member{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
+		members: map[string]*member{}, followers: followers{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
 		writer: fairshare.Holder{Credential: unknownWriter}, writes: map[any]*pendingWrite{}, countVersion: 1,
 	}
 }

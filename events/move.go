@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -15,7 +16,8 @@ type Moved struct {
 	Events []Event `json:"events"` // the most recent, oldest first
 	State  State   `json:"state"`
 
-	Members map[string]MovedMember `json:"members,omitempty"` // by participant id
+	Members   map[string]MovedMember `json:"members,omitempty"`   // by participant id
+	Followers []string               `json:"followers,omitempty"` // see Hub.IsFollower
 }
 
 // MovedMember is the private part of a participant in a Moved log.
@@ -47,6 +49,7 @@ func (h *Hub) MoveOut(room string) (Moved, bool) {
 		m.Events = append(m.Events, e)
 	}
 	m.Members = l.movedMembers()
+	m.Followers = slices.Sorted(maps.Keys(l.followers))
 	l.gone, l.moved, l.observed = true, true, true
 	h.remove(l)
 	l.wake()
@@ -110,6 +113,7 @@ func (h *Hub) MoveIn(m Moved) error {
 		}
 	}
 	l.state.restore(m.State)
+	l.followers.expect(m.Followers)
 	if err := l.restoreMembers(m.Members); err != nil {
 		return err
 	}
@@ -152,11 +156,13 @@ func (h *Hub) merge(early, to *roomLog) error {
 		late = append(late, e)
 	}
 	members := early.movedMembers()
+	owners := slices.Collect(maps.Keys(early.followers))
 	early.gone, early.moved = true, true
 	early.wake()
 	early.unlock()
 	to.mu.Lock()
 	defer to.unlock()
+	to.followers.expect(owners)
 	for _, e := range late {
 		data, err := Decode(e.Type, e.Data)
 		if err != nil {

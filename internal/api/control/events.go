@@ -116,6 +116,7 @@ func (h *Events) listenOptions(r *api.Request) (o events.ListenOptions, err erro
 	// A browser that reconnects repeats the original URL, so the header is newer.
 	o.LastID = cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("last_event_id"))
 	o.Moderator = r.Caller.Allows(r.Room(), auth.Moderate)
+	o.Owner = r.Caller.Participant().Key
 	o.Viewer = viewerOf(r)
 	o.Holder = r.Caller.Holder(r.Room(), r.Subnet())
 	switch query.Get("transient") {

@@ -14,9 +14,11 @@ func (h *Events) occupant(a *access.Authority, r *api.Request) error {
 	return a.CheckChatLock(r.Caller, r.Room(), !r.Untrusted, func() bool { return h.isPresent(r) })
 }
 
-// isPresent reports whether the caller is a listed participant, or has a session on another node.
+// isPresent reports whether the caller is a listed participant, follows the events, or has a session
+// on another node.
 func (h *Events) isPresent(r *api.Request) bool {
 	id, _ := participantOf(r) // the handler reports a malformed key
 	isListed := id != "" && h.Participants.IsListed(r.Room(), id, "")
-	return isListed || h.Participants.PresentElsewhere(r.Context(), r.Caller.Participant(), r.Room())
+	caller := r.Caller.Participant()
+	return isListed || h.Hub.IsFollower(r.Room(), caller.Key) || h.Participants.PresentElsewhere(r.Context(), caller, r.Room())
 }

@@ -215,15 +215,12 @@ func (a *Authority) CheckLock(p Principal, room string, elsewhere func() bool) e
 	return nil
 }
 
-// CheckChatLock is CheckLock for a room's events, messages and participants. The holder of an event
-// stream is in the room too, and an administrator, who could open the lock, passes it. Without
-// authentication every client is one, unless it has a room token or isTrusted is false.
+// CheckChatLock is CheckLock for a room's events, messages and participants. An administrator, who
+// could open the lock, passes it. Without authentication every client is one, unless it has a room
+// token or isTrusted is false.
 func (a *Authority) CheckChatLock(p Principal, room string, isTrusted bool, elsewhere func() bool) error {
 	administers := p.Allows(room, auth.Admin) && p.GuestID == "" && isTrusted
-	if administers || a.leases.holds(p.bearer(), room, func(x *lease) bool { return x.id == "" }) {
-		return nil
-	}
-	if a.CheckLock(p, room, elsewhere) != nil {
+	if !administers && a.CheckLock(p, room, elsewhere) != nil {
 		return errChatLocked
 	}
 	return nil
