@@ -45,6 +45,9 @@ func (k *Keys) Verify(_ context.Context, token string) (Grants, error) {
 	})
 }
 
+// IsEmpty reports whether k verifies nothing, as nil and the zero Keys do.
+func (k *Keys) IsEmpty() bool { return k == nil || len(k.keys) == 0 }
+
 // CanMint reports whether there is a key to sign with.
 func (k *Keys) CanMint() bool { return k.signing() != nil }
 

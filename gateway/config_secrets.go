@@ -48,6 +48,9 @@ func loadKeys(path string, current *auth.Keys) (*auth.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
+	if current != nil && len(bytes.TrimSpace(text)) == 0 { // emptying the file withdraws its keys
+		return &auth.Keys{}, nil
+	}
 	keys, err := auth.ParseKeys(text)
 	if err == nil {
 		err = current.CheckSuccessor(keys, text)

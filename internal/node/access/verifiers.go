@@ -27,7 +27,7 @@ type Verifiers struct {
 	replaced []replacedKeys
 }
 
-// replacedKeys are earlier contents of the key files.
+// replacedKeys are the earlier contents of one of the key files.
 type replacedKeys struct {
 	static *auth.Tokens
 	keys   *auth.Keys
@@ -39,20 +39,28 @@ func (v *Verifiers) Succeed(old *Verifiers) *Verifiers {
 	if old == nil {
 		return v
 	}
-	isEmpty := v.Static != nil && v.Static.Len() == 0
-	hadKeys := old.Static != nil && old.Static.Len() > 0
 	until := time.Now().Add(replacedKeyLife)
-	if isEmpty && hadKeys {
-		until = time.Now().Add(emptiedKeyLife)
-	}
 	for _, r := range old.recent() {
-		if !isEmpty && r.until.After(until) {
+		if !v.hasEmptied(r) && r.until.After(until) {
 			r.until = until
 		}
 		v.replaced = append(v.replaced, r)
 	}
-	v.replaced = append(v.replaced, replacedKeys{old.Static, old.Keys, until})
+	for _, r := range []replacedKeys{{static: old.Static, until: until}, {keys: old.Keys, until: until}} {
+		if v.hasEmptied(r) {
+			r.until = time.Now().Add(emptiedKeyLife)
+		}
+		v.replaced = append(v.replaced, r)
+	}
 	return v
+}
+
+// hasEmptied reports whether the file that had some keys has none in v.
+func (v *Verifiers) hasEmptied(r replacedKeys) bool {
+	if r.static != nil {
+		return r.static.Len() > 0 && v.Static != nil && v.Static.Len() == 0
+	}
+	return !r.keys.IsEmpty() && v.Keys != nil && v.Keys.IsEmpty()
 }
 
 // recent returns the replaced keys that still count.

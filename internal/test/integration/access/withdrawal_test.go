@@ -288,6 +288,50 @@ func TestEmptiedKeyFileEndsSessionsLater(t *testing.T) {
 	})
 }
 
+func TestEmptiedSecretFileEndsSessionsLater(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		s := startSite(t)
+		token := fixture.Sign(t, userClaims("ann"))
+		stream := fixture.OpenStream(t, s.owner.Node.Client, s.owner.Node.URL()+"/v1/rooms/demo/events", fixture.BearerOf(token)...)
+		fixture.WriteFile(t, s.secretFile, "\r\n")
+		time.Sleep(time.Second)
+		s.owner.Offer("invalid-token", "/whip/demo/x", token)
+		time.Sleep(30 * time.Second)
+		if isOpen(stream) {
+			t.Error("the stream of a JWT outlasts its empty file")
+		}
+	})
+}
+
+// A bot has neither a session nor a participant_key.
+func TestBotReconnectsToALockedRoom(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		s := startSite(t)
+		bot := fixture.BearerOf(fixture.Sign(t, userClaims("bot")))
+		open := func(when string, want int) *fixture.SSEStream {
+			t.Helper()
+			stream := fixture.OpenStream(t, s.edge.Node.Client, s.edge.Node.URL()+"/v1/rooms/demo/events", bot...)
+			if got := stream.Response.StatusCode; got != want {
+				t.Fatalf("%s: got status %d, want %d", when, got, want)
+			}
+			return stream
+		}
+		stream := open("before the lock", http.StatusOK)
+		s.owner.Set(`{"locked":true}`)
+		stream.Close()
+		time.Sleep(3 * time.Second)
+		stream = open("after a drop", http.StatusOK)
+		s.owner.Node.Drain(time.Minute)
+		gatewaytest.Eventually(t, "the room's log has moved", func() bool { return !isOpen(stream) })
+		time.Sleep(3 * time.Second)
+		open("after a move", http.StatusOK).Close()
+		time.Sleep(6 * time.Second)
+		open("after it has left", http.StatusForbidden)
+	})
+}
+
 func TestUnreachableKeySetEndsNoSession(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
