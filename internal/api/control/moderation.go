@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -60,6 +61,9 @@ func (h *Moderation) remove(w http.ResponseWriter, r *api.Request) error {
 
 func (h *Moderation) end(w http.ResponseWriter, r *api.Request) error {
 	err := h.Rooms.EndCall(r.Context(), r.Room())
-	h.Recordings.StopWaiting(r.Context(), r.Room()) // also of a temporary room that a restart has removed
+	stopped := h.Recordings.StopWaiting(r.Context(), r.Room())
+	if stopped && errors.Is(err, sfu.ErrRoomNotFound) { // a restart has removed the temporary room
+		err = nil
+	}
 	return noContent(w, err)
 }

@@ -112,13 +112,15 @@ func (q *Requests) StopDeleted(ctx context.Context, m recording.Manifest) {
 	}
 }
 
-// StopWaiting ends the requests of a room that wait to be resumed.
-func (q *Requests) StopWaiting(ctx context.Context, room string) {
+// StopWaiting ends the requests of a room that wait to be resumed, and reports whether there were any.
+func (q *Requests) StopWaiting(ctx context.Context, room string) (stopped bool) {
 	for _, r := range q.load(room) {
 		if _, isRunning := q.running(r.Latest.Options); !isRunning && !r.Stopped {
 			q.Stop(ctx, r.Latest)
+			stopped = true
 		}
 	}
+	return stopped
 }
 
 // Find returns the first or the latest recording of a request, as it was while in progress.

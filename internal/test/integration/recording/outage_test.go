@@ -58,7 +58,7 @@ func TestStandaloneNodeResumesARecording(t *testing.T) {
 		after     func(fixture.RecordingClient) // the restart
 		resumes   bool
 	}{
-		"the meeting is ended": {after: func(a fixture.RecordingClient) { a.Node.Do(a.T, "POST", "/v1/rooms/demo/end", nil, "") }},
+		"the meeting is ended": {after: func(a fixture.RecordingClient) { a.Do(204, "POST", "/v1/rooms/demo/end", "") }},
 		"a new room":           {after: func(a fixture.RecordingClient) { a.Node.CreateRoom(a.T, "", `{"name":"demo"}`) }},
 		"restart":              {resumes: true},
 		"a client has stopped": {isStopped: true},
