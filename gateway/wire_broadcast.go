@@ -109,6 +109,15 @@ func (g *Gateway) hidesEarlierPictures(c cluster.Change) bool {
 	return isPublic(*c.Room) && !isPublic(*before) || c.Before != nil && hidesRecentMedia(*before, *c.Room)
 }
 
+// endsBackstage reports whether a change puts on air what the room's anonymous viewers could not play.
+func (g *Gateway) endsBackstage(c cluster.Change) bool {
+	if c.Room == nil || c.Before == nil {
+		return false
+	}
+	isCut := c.Before.Program != "" && c.Room.Program != c.Before.Program
+	return isCut && g.access.Policy.IsPublic(*c.Room)
+}
+
 // openMix creates the mixes and the thumbnails.
 func openMix(g *Gateway) (feature, error) {
 	mixes := mix.New(mix.Config{

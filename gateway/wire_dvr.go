@@ -50,7 +50,7 @@ func openDVR(g *Gateway) (_ feature, err error) {
 		return list
 	}
 	apply := func(c cluster.Change) {
-		if g.hidesEarlierPictures(c) {
+		if g.hidesEarlierPictures(c) || g.endsBackstage(c) {
 			g.sfu.DropKeyframes(c.Room.Name)
 		}
 		s.Apply(c)

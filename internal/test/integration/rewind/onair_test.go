@@ -92,3 +92,24 @@ func TestCutToAnAbsentPublicationEndsTheVideo(t *testing.T) {
 		}
 	})
 }
+
+func TestCutShowsNothingFromBackstage(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.WithDVR)
+		n.CreateRoom(t, "", dvrRoom)
+		set(t, n, "", `{"program":"slate","public":true}`)
+		publishFor(t, n, "demo/main", 0, time.Minute)
+		start := time.Now()
+		time.Sleep(3700 * time.Millisecond) // between two keyframes
+		first := int(30 * time.Since(start).Seconds())
+		set(t, n, "", `{"program":"main"}`)
+		fixture.HLSOpen(t, n)
+		time.Sleep(8 * time.Second)
+		for output, frames := range map[string][]int{"HLS": hlsFrames(t, n), "DVR": storedFrames(t, n)} {
+			if len(frames) == 0 || slices.Min(frames) < first {
+				t.Errorf("%s: got %v, want frames from %d on", output, runs(frames), first)
+			}
+		}
+	})
+}
