@@ -12,7 +12,6 @@ const SETTLE_MS = 200; // a tile that only scrolls past opens no session, and st
 const CONNECTING = { title: 'Connecting', next: '' };
 const PAUSED = { title: 'Paused', next: 'Select this tile to play.' };
 const OFFLINE = { title: 'Offline', next: 'The picture appears when the camera is live.' };
-const NO_PROGRAM = { title: 'No camera of this room is selected.', next: 'Ask for a link that names its cameras.' };
 const INVALID = { title: 'This name is not valid.', next: 'Check the link.' };
 const UNKNOWN = { title: 'There is no such room.', next: 'Check the link.' };
 const REFUSED = { title: 'You have no access to this room.', next: 'It is private, it does not exist, or the link has expired.' };
@@ -119,8 +118,6 @@ export class Tile extends EventTarget {
     if (!player) return this.room.problem ? noticeForProblem(this.room.problem) : CONNECTING;
     if (player.state === 'playing') return null;
     if (player.state === 'paused') return PAUSED;
-    // The node does not tell an anonymous viewer the names of the publications.
-    if (player.state === 'waiting' && player.error?.anonymous && this.room.live && !this.publication) return NO_PROGRAM;
     if (player.state === 'waiting' || player.diagnostics.webrtc?.cause === 'not-live') return OFFLINE;
     return player.error ? noticeForProblem(player.error) : player.notice ?? CONNECTING;
   }

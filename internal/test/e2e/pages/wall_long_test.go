@@ -181,11 +181,10 @@ func TestE2EWallFindsCameras(t *testing.T) {
 	p.waitPlaying("shop/door", "shop/till")
 	p.Until(allTiles + `.length === 2`)
 
-	// An anonymous viewer needs their names.
+	// An anonymous viewer gets the program feed, and needs the names of other cameras.
 	p.Run(`sessionStorage.clear()`, nil)
 	p.Visit("/wall?rooms=shop,shop/till")
-	p.WaitText(wallTile("shop"), "a link that names its cameras")
-	p.waitPlaying("shop/till")
+	p.waitPlaying("shop", "shop/till")
 	p.checkClean()
 
 	p.NavigateBy(`location.search = 'rooms=' + Array.from({length: 65}, (_, i) => 'room' + i)`)
