@@ -53,10 +53,13 @@ func TestMeetShowsEndReason(t *testing.T) {
 		{"ended", "", "The room was ended."},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := openTab(t, browser, r.url+meeting+"&auto=1", "404")
+			p := openTab(t, browser, r.url+meeting+"&auto=1", "404", "/v1/rooms/garden/join")
 			p.until(inCall + ` && window.sluice.call.camera.state === 'connected'`)
 			posts := r.countRequests("POST /whip/")
 			me := identityOf(p)
+			// A token that can still be renewed has only lost a grant.
+			r.set(func() { r.refusal = &refusal{status: 401, body: map[string]string{"type": "/problems/token-revoked"}} })
+			defer r.set(func() { r.refusal = nil })
 			if tt.cause == "" {
 				r.emit("room.ended", nil)
 			} else {

@@ -162,8 +162,10 @@ func TestE2EWaitingRoom(t *testing.T) {
 	host := c.enter("Host", "owner-key", harness.TinyCamera+"&audio=0")
 	early := c.enter("Early", "team-key", harness.NoMedia)
 	host.Until(`sluice.call.camera?.state === 'connected'`)
+	const keptToken = `sessionStorage.getItem('sluice.token:admitted:team')`
+	early.Until(`!!(window.firstToken = ` + keptToken + `)`)
 	host.Choose("#switch-waiting")
-	early.Until(`!!sessionStorage.getItem('sluice.token:admitted:team')`)
+	early.Until(keptToken + ` !== window.firstToken`)
 	early.NavigateBy(`location.reload()`)
 	early.Until(isInCall)
 

@@ -99,7 +99,7 @@ func TestE2EAdminStreamKeys(t *testing.T) {
 		p.Click("[data-items=keys] .delete-item")
 		p.confirm("ends at once")
 		p.WaitText(".room-summary .live", "Off air")
-		p.Until(`q('[data-items=keys]').hidden`)
+		p.Until(`!q('[data-items=keys] .delete-item')`)
 	}
 	p.checkClean()
 }
