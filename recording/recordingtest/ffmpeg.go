@@ -68,11 +68,11 @@ func Decode(t testing.TB, file string, args ...string) (frames []int) {
 	return frames
 }
 
-var marks = regexp.MustCompile(`lavfi\.(black_start|silence_end)=([\d.]+)`)
+var marks = regexp.MustCompile(`lavfi\.(black_start|silence_start|silence_end)=([\d.]+)`)
 
 // Offsets decodes a recording of Video and Audio, and returns the delay from each flash
 // to its beep, in ascending order. Opus adds 6.5 ms, which RTP does not signal. Flashes
-// without a beep are skipped. args are input options.
+// without a whole beep are skipped. args are input options.
 func Offsets(t testing.TB, file string, args ...string) (offsets []time.Duration) {
 	t.Helper()
 	return offsetsAfter(t, "null", file, args...)
@@ -102,6 +102,19 @@ func ColorAt(picture image.Image, x, y int) string {
 	return [...]string{"dark", "blue", "lime", "cyan", "red", "magenta", "yellow", "white"}[r>>15<<2|g>>15<<1|b>>15]
 }
 
+// withoutCutBeep drops the first beep if it is shorter than the second, because the audio begins inside it.
+func withoutCutBeep(beeps, silences []time.Duration) []time.Duration {
+	const tolerance = 10 * time.Millisecond
+	if len(beeps) < 2 {
+		return beeps
+	}
+	end, _ := slices.BinarySearch(silences, beeps[0])
+	if end+1 < len(silences) && silences[end]-beeps[0] < silences[end+1]-beeps[1]-tolerance {
+		return beeps[1:]
+	}
+	return beeps
+}
+
 func offsetsAfter(t testing.TB, filter, file string, args ...string) (offsets []time.Duration) {
 	t.Helper()
 	out := FFmpeg(t, append(args, "-v", "error", "-i", file, "-fps_mode", "passthrough", "-enc_time_base", "demux",
@@ -115,7 +128,7 @@ func offsetsAfter(t testing.TB, filter, file string, args ...string) (offsets []
 		}
 		times[m[1]] = append(times[m[1]], at)
 	}
-	beeps := times["silence_end"]
+	beeps := withoutCutBeep(times["silence_end"], times["silence_start"])
 	for _, flash := range times["black_start"] {
 		if i, _ := slices.BinarySearch(beeps, flash-time.Second/2); i < len(beeps) && beeps[i] < flash+time.Second/2 {
 			offsets = append(offsets, beeps[i]-flash)
