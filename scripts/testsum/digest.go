@@ -25,7 +25,8 @@ type digest struct {
 var (
 	raceReport  = regexp.MustCompile(`(?s)WARNING: DATA RACE\n(.*?)\n=====`)
 	raceFrame   = regexp.MustCompile(`(?m)^ +(\S+):(\d+) `)
-	testMessage = regexp.MustCompile(`^\s+\w+_test\.go:\d+: |^(panic|fatal error|SIG[A-Z]+|ThreadSanitizer): `)
+	testMessage = regexp.MustCompile(`^\s+\w+\.go:\d+: |^(panic|fatal error|SIG[A-Z]+|ThreadSanitizer): `)
+	childLog    = regexp.MustCompile(`^\s+proc\.go:`) // of gatewaytest.Process
 )
 
 // addRaces adds a line for each stack of the race reports in output. The go command
@@ -43,12 +44,11 @@ func (d *digest) addRaces(output []string) {
 	}
 }
 
-// addFailure adds the last messages of a test that failed. It leaves out those of helper packages,
-// which end a test with the logs of its child processes.
+// addFailure adds the last messages of a test that failed, without the logs of its child processes.
 func (d *digest) addFailure(test string, output []string) {
 	var messages []string
 	for _, line := range output {
-		if testMessage.MatchString(line) {
+		if testMessage.MatchString(line) && !childLog.MatchString(line) {
 			messages = append(messages, fmt.Sprintf("%s: %.300s", test, strings.TrimSpace(line)))
 		}
 	}

@@ -42,7 +42,7 @@ TestFails: a_test.go:7: got 1, want 2
 
 func TestDigestSkipsChildLogs(t *testing.T) {
 	const child = "    proc.go:68: ffmpeg: Stream mapping:\n"
-	for _, cause := range []string{"    a_test.go:7: got 1, want 2\n", "SIGSEGV: segmentation violation\n"} {
+	for _, cause := range []string{"    a_test.go:7: got 1, want 2\n", "    clips.go:59: the publisher gave up\n", "SIGSEGV: segmentation violation\n"} {
 		var d digest
 		d.addFailure("Test", []string{cause, child, child, child})
 		if want := "Test: " + strings.TrimSpace(cause); len(d.messages) != 1 || d.messages[0] != want {
