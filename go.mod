@@ -8,13 +8,13 @@ require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/alecthomas/kong v1.17.0
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/bluenviron/gohlslib/v2 v2.4.3
-	github.com/bluenviron/gortsplib/v5 v5.6.4
-	github.com/bluenviron/mediacommon/v2 v2.9.3
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/bluenviron/gohlslib/v2 v2.4.10
+	github.com/bluenviron/gortsplib/v5 v5.8.0
+	github.com/bluenviron/mediacommon/v2 v2.11.0
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/coder/websocket v1.8.17
-	github.com/datarhei/gosrt v0.14.0
+	github.com/datarhei/gosrt v0.19.0
 	github.com/getkin/kin-openapi v0.154.0
 	github.com/go-jose/go-jose/v4 v4.1.9
 	github.com/goccy/go-yaml v1.19.2
@@ -25,10 +25,10 @@ require (
 	github.com/maxmind/mmdbwriter v1.2.0
 	github.com/minio/minio-go/v7 v7.4.1
 	github.com/oschwald/maxminddb-golang/v2 v2.10.1
-	github.com/parquet-go/parquet-go v0.34.2
+	github.com/parquet-go/parquet-go v0.34.3
 	github.com/pion/datachannel v1.6.4
 	github.com/pion/dtls/v3 v3.1.16
-	github.com/pion/ice/v4 v4.4.13
+	github.com/pion/ice/v4 v4.4.14
 	github.com/pion/interceptor v0.1.54
 	github.com/pion/logging v0.2.4
 	github.com/pion/rtcp v1.2.21
