@@ -10,7 +10,7 @@ const (
 )
 
 // extensionKinds is one more than the highest ExtensionKind.
-const extensionKinds = ExtensionDependencyDescriptor + 1
+const extensionKinds = ExtensionColorSpace + 1
 
 // extensionIDs holds the negotiated ID of each kind, or 0.
 type extensionIDs [extensionKinds]uint8

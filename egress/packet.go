@@ -19,6 +19,7 @@ const (
 	ExtensionAbsCaptureTime                                // abs-capture-time
 	ExtensionPlayoutDelay                                  // playout-delay
 	ExtensionDependencyDescriptor                          // AV1 dependency descriptor
+	ExtensionColorSpace                                    // color-space
 )
 
 // HeaderExtension is one header extension element of an incoming packet.

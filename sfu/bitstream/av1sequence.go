@@ -10,6 +10,7 @@ type AV1Sequence struct {
 	Monochrome                 bool
 	SubsamplingX, SubsamplingY bool
 	ChromaPosition             uint8
+	Color                      Color
 	Size                       Size // maximum frame size; zero if unknown
 }
 
@@ -97,11 +98,16 @@ func (s *AV1Sequence) colorConfig(r *bitReader) {
 		s.BitDepth = 12
 	}
 	s.Monochrome = s.Profile != 1 && r.flag()
-	const sRGB = 1<<16 | 13<<8 // BT.709 primaries, sRGB transfer, identity matrix
-	if r.flag() && r.read(24) == sRGB && !s.Monochrome {
+	s.Color = Color{Primaries: Unspecified, Transfer: Unspecified, Matrix: Unspecified}
+	if r.flag() { // color_description_present_flag
+		s.Color = Color{Primaries: uint8(r.read(8)), Transfer: uint8(r.read(8)), Matrix: uint8(r.read(8))}
+	}
+	sRGB := Color{Primaries: 1, Transfer: 13} // BT.709 primaries, sRGB transfer, identity matrix
+	if s.Color == sRGB && !s.Monochrome {
+		s.Color.Range = FullRange
 		return
 	}
-	r.skip(1) // color_range
+	s.Color.Range = LimitedRange + Range(r.bit())
 	switch {
 	case s.Monochrome || s.Profile == 0:
 		s.SubsamplingX, s.SubsamplingY = true, true
