@@ -76,7 +76,7 @@ func whipOfferChecks() []Check {
 		row(23, "Sluice", Choice, "a data channel is answered or refused", checkDataChannel),
 		row(24, "RFC 8866", Choice, "inconsistent mids get 400", checkMIDs),
 		row(25, "RFC 6184 8.2.2", Choice, "H264 is accepted in any profile and in both packetization modes", checkProfiles),
-		row(26, "RFC 8285", Choice, "header extensions that are unknown or have an unusable ID are not negotiated", checkExtensionIDs),
+		row(26, "RFC 8285", Choice, "an unknown header extension is left out, and one with an ID above 14 is accepted", checkExtensionIDs),
 	}
 }
 
@@ -212,18 +212,23 @@ func h264As(profile, mode string) Media {
 	return s
 }
 
-// checkExtensionIDs offers an unknown extension, and one that needs two-byte headers
-// without extmap-allow-mixed.
+// checkExtensionIDs offers an unknown extension, and one that needs two-byte headers.
 func checkExtensionIDs(t *T) {
-	offer := Edit(PublishOffer(), "a=rtcp-mux\r\n", "a=rtcp-mux\r\na=extmap:20 "+uriWideCC+"\r\na=extmap:5 urn:example:conformance:unheard-of\r\n")
+	const high = "20 urn:ietf:params:rtp-hdrext:ssrc-audio-level"
+	offer := Edit(PublishOffer(), "a=rtcp-mux\r\n", "a=rtcp-mux\r\na=extmap:"+high+"\r\na=extmap:5 urn:example:conformance:unheard-of\r\n")
 	s := t.Open(t.Room.WHIP, offer)
 	a := parseSDP(s.Answer)
 	t.wantSections(a)
+	accepted := false
 	for i := range a.sections {
 		for _, v := range a.sections[i].values("extmap") {
-			if strings.HasPrefix(v, "20") || strings.Contains(v, "unheard-of") {
+			accepted = accepted || v == high
+			if strings.Contains(v, "unheard-of") {
 				t.Errorf("section %d: expected the extension to be left out, got %q", i, v)
 			}
 		}
+	}
+	if !accepted {
+		t.Errorf("expected the extension %q in the answer", high)
 	}
 }

@@ -109,7 +109,7 @@ func (s *Stream) sendFEC(out *batch, now time.Time) {
 		if mask == 0 {
 			continue
 		}
-		h := header{payloadType: s.fecPayloadType, seq: uint16(s.fecNext), timestamp: s.last, ssrc: s.fecSSRC, mid: s.mid, ids: &s.ids, hasTransport: true}
+		h := header{payloadType: s.fecPayloadType, seq: uint16(s.fecNext), timestamp: s.last, ssrc: s.fecSSRC, mid: s.mid, ids: &s.ids, form: s.form, hasTransport: true}
 		buf := out.reserve()
 		n := h.put(buf)
 		end := n + s.putParity(buf[n:], mask)

@@ -23,6 +23,7 @@ func FuzzHeader(f *testing.F) {
 		}
 		ids := newExtensionIDs(negotiated)
 		h := header{payloadType: uint8(seq), seq: seq, timestamp: 9, ssrc: 8, mid: mid, ids: &ids, transportSeq: ^seq, hasTransport: transport}
+		h.form = ids.form(seq&1 == 0)
 		for len(elements) >= 2 {
 			kind, n := ExtensionKind(elements[0]), min(int(elements[1]), len(elements)-2)
 			h.forward = append(h.forward, HeaderExtension{kind, elements[2 : 2+n]})
@@ -42,7 +43,7 @@ func FuzzHeader(f *testing.F) {
 			known := id == ids[ExtensionMID] && string(value) == mid
 			known = known || transport && id == ids[ExtensionTransportCC] && len(value) == 2
 			for _, e := range h.forward {
-				known = known || e.Kind < extensionKinds && id == ids[e.Kind] && bytes.Equal(value, e.Value)
+				known = known || e.Kind < extensionKinds && id == ids[e.Kind] && (bytes.Equal(value, e.Value) || isHDR(e) && bytes.Equal(value, e.Value[:colorSize]))
 			}
 			if !known {
 				t.Errorf("got unexpected extension %d with value %x", id, value)

@@ -30,7 +30,7 @@ func defaultStreams() []StreamConfig {
 	return []StreamConfig{
 		{Kind: "audio", MID: "0", SSRC: audioSSRC, Extensions: map[ExtensionKind]uint8{ExtensionMID: 4, ExtensionAudioLevel: 1}},
 		{Kind: "video", MID: "1", SSRC: videoSSRC, RTXSSRC: videoRTX, Extensions: map[ExtensionKind]uint8{
-			ExtensionMID: 4, ExtensionTransportCC: 3, ExtensionOrientation: 13, ExtensionDependencyDescriptor: 12,
+			ExtensionMID: 4, ExtensionTransportCC: 3, ExtensionOrientation: 13, ExtensionColorSpace: 12,
 		}},
 	}
 }

@@ -1,12 +1,20 @@
 package egress
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 const (
 	rtpHeader     = 12
 	maxExtension  = 16 // longest value of a one-byte header extension
-	maxHeader     = rtpHeader + 4 + int(extensionKinds)*(1+maxExtension) + 3
+	maxOneByteID  = 14
+	maxHeader     = rtpHeader + 4 + int(extensionKinds)*(2+maxExtension) + 3
 	oneByteHeader = 0xBEDE // RFC 8285 section 4.2
+	twoByteHeader = 0x1000 // section 4.3
+
+	// The color-space extension has a short form, which is the start of the one for HDR.
+	colorSize, hdrColorSize = 4, 28
 )
 
 // extensionKinds is one more than the highest ExtensionKind.
@@ -17,11 +25,31 @@ type extensionIDs [extensionKinds]uint8
 
 func newExtensionIDs(negotiated map[ExtensionKind]uint8) (ids extensionIDs) {
 	for kind, id := range negotiated {
-		if kind < extensionKinds && id >= 1 && id <= 14 { // RFC 8285 section 4.2
+		if kind < extensionKinds {
 			ids[kind] = id
 		}
 	}
 	return ids
+}
+
+// headerForm says which forms of header extensions a stream uses (RFC 8285 section 6).
+type headerForm uint8
+
+const (
+	oneByteForm headerForm = iota
+	mixedForm              // two bytes only for the packets that need them
+	twoByteForm
+)
+
+// form returns the form that can express the IDs. mixed is StreamConfig.MixedExtensions.
+func (ids *extensionIDs) form(mixed bool) headerForm {
+	switch {
+	case slices.Max(ids[:]) > maxOneByteID:
+		return twoByteForm
+	case mixed:
+		return mixedForm
+	}
+	return oneByteForm
 }
 
 // header is the RTP header of an outgoing packet.
@@ -33,16 +61,17 @@ type header struct {
 	ssrc        uint32
 	mid         string
 	ids         *extensionIDs
+	form        headerForm
 	forward     []HeaderExtension
 	// transportSeq is written when hasTransport is set.
 	transportSeq uint16
 	hasTransport bool
-	playoutDelay uint32 // the whole extension element, or 0
+	playoutDelay uint32 // the extension's ID and its three bytes, or 0
 }
 
 // put writes the header to b, which must hold maxHeader bytes, and returns its length.
-// It omits extensions that were not negotiated or do not fit the one-byte form, and all
-// but the first of each kind.
+// It omits extensions that were not negotiated or are too long, and all but the first of
+// each kind.
 func (h *header) put(b []byte) int {
 	b[0], b[1] = 0x80, h.payloadType&0x7f
 	if h.marker {
@@ -54,20 +83,22 @@ func (h *header) put(b []byte) int {
 
 	const start = rtpHeader + 4
 	n := start
+	wide := h.form == twoByteForm || h.form == mixedForm && slices.ContainsFunc(h.forward, isHDR)
 	if id := h.ids[ExtensionMID]; id != 0 && len(h.mid) >= 1 && len(h.mid) <= maxExtension {
-		b[n] = id<<4 | uint8(len(h.mid)-1)
-		n += 1 + copy(b[n+1:], h.mid)
+		n = putElement(b, n, id, len(h.mid), wide)
+		n += copy(b[n:], h.mid)
 	}
 	if id := h.ids[ExtensionTransportCC]; id != 0 && h.hasTransport {
-		b[n] = id<<4 | 1
-		binary.BigEndian.PutUint16(b[n+1:], h.transportSeq)
-		n += 3
+		n = putElement(b, n, id, 2, wide)
+		binary.BigEndian.PutUint16(b[n:], h.transportSeq)
+		n += 2
 	}
 	if h.playoutDelay != 0 {
-		binary.BigEndian.PutUint32(b[n:], h.playoutDelay)
-		n += 4
+		n = putElement(b, n, uint8(h.playoutDelay>>24), 3, wide)
+		binary.BigEndian.PutUint32(b[n:], h.playoutDelay<<8)
+		n += 3
 	}
-	n = h.putForwarded(b, n)
+	n = h.putForwarded(b, n, wide)
 	if n == start {
 		return rtpHeader
 	}
@@ -75,30 +106,52 @@ func (h *header) put(b []byte) int {
 		b[n] = 0
 		n++
 	}
+	profile := uint16(oneByteHeader)
+	if wide {
+		profile = twoByteHeader
+	}
 	b[0] |= 0x10
-	binary.BigEndian.PutUint16(b[rtpHeader:], oneByteHeader)
+	binary.BigEndian.PutUint16(b[rtpHeader:], profile)
 	binary.BigEndian.PutUint16(b[rtpHeader+2:], uint16((n-start)/4))
 	return n
 }
 
+// putElement writes the ID and size of an extension at b[n:], in two bytes if wide, and
+// returns the position of its value.
+func putElement(b []byte, n int, id uint8, size int, wide bool) int {
+	if wide {
+		b[n] = id
+		b[n+1] = uint8(size)
+		return n + 2
+	}
+	b[n] = id<<4 | uint8(size-1)
+	return n + 1
+}
+
+func isHDR(e HeaderExtension) bool {
+	return e.Kind == ExtensionColorSpace && len(e.Value) == hdrColorSize
+}
+
 // putForwarded writes the incoming packet's extensions at b[n:] and returns the new
 // length.
-func (h *header) putForwarded(b []byte, n int) int {
+func (h *header) putForwarded(b []byte, n int, wide bool) int {
 	var seen [extensionKinds]bool
 	for _, e := range h.forward {
-		switch e.Kind {
-		case ExtensionAudioLevel, ExtensionOrientation, ExtensionAbsCaptureTime,
-			ExtensionPlayoutDelay, ExtensionDependencyDescriptor:
-		default: // MID and transport-cc are the gateway's own
+		if !e.Kind.IsForwarded() {
 			continue
 		}
+		value := e.Value
+		if isHDR(e) && !wide {
+			value = value[:colorSize]
+		}
 		id := h.ids[e.Kind]
-		if id == 0 || seen[e.Kind] || len(e.Value) < 1 || len(e.Value) > maxExtension {
+		fits := len(value) >= 1 && len(value) <= maxExtension || isHDR(e)
+		if id == 0 || seen[e.Kind] || !fits {
 			continue
 		}
 		seen[e.Kind] = true
-		b[n] = id<<4 | uint8(len(e.Value)-1)
-		n += 1 + copy(b[n+1:], e.Value)
+		n = putElement(b, n, id, len(value), wide)
+		n += copy(b[n:], value)
 	}
 	return n
 }

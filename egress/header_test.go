@@ -2,6 +2,7 @@ package egress
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/pion/rtp"
@@ -13,6 +14,7 @@ func TestHeaderExtensions(t *testing.T) {
 		all[kind] = uint8(kind) + 3
 	}
 	full := bytes.Repeat([]byte{7}, maxExtension)
+	hdr := bytes.Repeat([]byte{9}, hdrColorSize)
 	for _, tc := range []struct {
 		name    string
 		ids     map[ExtensionKind]uint8
@@ -27,13 +29,20 @@ func TestHeaderExtensions(t *testing.T) {
 		{"no mid", all, "", nil, nil},
 		{
 			"ids out of range",
-			map[ExtensionKind]uint8{ExtensionMID: 15, ExtensionAudioLevel: 0, ExtensionOrientation: 16, extensionKinds: 3, 255: 4},
+			map[ExtensionKind]uint8{ExtensionAudioLevel: 0, extensionKinds: 3, 255: 4},
 			"0",
 			[]HeaderExtension{{ExtensionOrientation, []byte{1}}, {extensionKinds, []byte{1}}, {255, []byte{1}}},
 			nil,
 		},
+		{
+			"ids above 14",
+			map[ExtensionKind]uint8{ExtensionMID: 15, ExtensionTransportCC: 5, ExtensionColorSpace: 255},
+			"0",
+			[]HeaderExtension{{ExtensionColorSpace, hdr}},
+			map[uint8]string{15: "0", 255: string(hdr)},
+		},
 		{"empty and too long values", all, "", []HeaderExtension{
-			{ExtensionAudioLevel, nil}, {ExtensionDependencyDescriptor, make([]byte, maxExtension+1)},
+			{ExtensionAudioLevel, nil}, {ExtensionColorSpace, make([]byte, maxExtension+1)},
 		}, nil},
 		{"the first of a kind", all, "", []HeaderExtension{
 			{ExtensionAudioLevel, []byte{1}}, {ExtensionAudioLevel, []byte{2}},
@@ -46,7 +55,7 @@ func TestHeaderExtensions(t *testing.T) {
 			{ExtensionOrientation, full},
 			{ExtensionAbsCaptureTime, full},
 			{ExtensionPlayoutDelay, full},
-			{ExtensionDependencyDescriptor, full},
+			{ExtensionColorSpace, full},
 		}, map[uint8]string{4: "0123456789abcdef", 6: string(full), 7: string(full), 8: string(full), 9: string(full), 10: string(full)}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -54,7 +63,7 @@ func TestHeaderExtensions(t *testing.T) {
 			for _, transport := range []bool{false, true} {
 				h := header{
 					payloadType: 0xff, marker: true, seq: 65535, timestamp: 1 << 31, ssrc: 0xfedcba98,
-					mid: tc.mid, ids: &ids, forward: tc.forward, transportSeq: 0xabcd, hasTransport: transport,
+					mid: tc.mid, ids: &ids, form: ids.form(false), forward: tc.forward, transportSeq: 0xabcd, hasTransport: transport,
 				}
 				b := bytes.Repeat([]byte{0xee}, bufferSize) // pooled buffers are not zeroed
 				n := h.put(b)
@@ -88,6 +97,31 @@ func TestHeaderExtensions(t *testing.T) {
 	}
 }
 
+func TestHeaderWithHDR(t *testing.T) {
+	hdr := []byte("0123456789abcdefghijklmnopqr")
+	ids := newExtensionIDs(map[ExtensionKind]uint8{ExtensionMID: 1, ExtensionColorSpace: 8})
+	for _, tc := range []struct {
+		mixed       bool
+		value, want []byte
+		profile     uint16
+	}{
+		{true, hdr, hdr, twoByteHeader},
+		{true, hdr[:4], hdr[:4], oneByteHeader},
+		{false, hdr, hdr[:4], oneByteHeader},
+	} {
+		h := header{mid: "1", ids: &ids, form: ids.form(tc.mixed), playoutDelay: 5<<24 | 0x616263, forward: []HeaderExtension{{ExtensionColorSpace, tc.value}}}
+		b := make([]byte, maxHeader)
+		var got rtp.Header
+		if _, err := got.Unmarshal(b[:h.put(b)]); err != nil {
+			t.Fatal(err)
+		}
+		values := string(slices.Concat(got.GetExtension(1), got.GetExtension(5), got.GetExtension(8)))
+		if want := "1abc" + string(tc.want); values != want || got.ExtensionProfile != tc.profile {
+			t.Errorf("mixed %t: got %q in profile %x, want %q in %x", tc.mixed, values, got.ExtensionProfile, want, tc.profile)
+		}
+	}
+}
+
 // typicalHeader returns a header with a MID, a transport-wide sequence number and a
 // forwarded extension, and a buffer for it.
 func typicalHeader() (h header, b []byte) {
@@ -109,7 +143,7 @@ func BenchmarkHeader(b *testing.B) {
 
 func TestHeaderAllocations(t *testing.T) {
 	h, buf := typicalHeader()
-	h.playoutDelay = 0x52 << 24
+	h.playoutDelay = 5 << 24
 	if got := testing.AllocsPerRun(500, func() { h.put(buf) }); got != 0 {
 		t.Errorf("got %v allocations, want none", got)
 	}

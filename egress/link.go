@@ -202,7 +202,7 @@ func (l *link) pad(out *batch, now time.Time) (active bool) {
 		return false
 	}
 	for due := p.Rate * (at - p.From).Microseconds() / 8e6; l.probed <= due; s.rtxNext++ {
-		h := header{payloadType: l.rtxType, seq: uint16(s.rtxNext), timestamp: s.last, ssrc: s.rtxSSRC, mid: s.mid, ids: &s.ids}
+		h := header{payloadType: l.rtxType, seq: uint16(s.rtxNext), timestamp: s.last, ssrc: s.rtxSSRC, mid: s.mid, ids: &s.ids, form: s.form}
 		s.viewer.assignTransportSeq(&h)
 		buf := out.reserve()
 		n := h.put(buf)

@@ -10,17 +10,21 @@ import (
 // ExtensionKind names an RTP header extension (RFC 8285) that the gateway knows.
 type ExtensionKind uint8
 
-// The header extensions that are forwarded or written by the gateway.
+// The header extensions that are forwarded or written by the gateway. Nodes use these numbers
+// as IDs between them.
 const (
-	ExtensionMID                  ExtensionKind = iota + 1 // urn:ietf:params:rtp-hdrext:sdes:mid
-	ExtensionTransportCC                                   // transport-wide sequence number
-	ExtensionAudioLevel                                    // urn:ietf:params:rtp-hdrext:ssrc-audio-level
-	ExtensionOrientation                                   // urn:3gpp:video-orientation
-	ExtensionAbsCaptureTime                                // abs-capture-time
-	ExtensionPlayoutDelay                                  // playout-delay
-	ExtensionDependencyDescriptor                          // AV1 dependency descriptor
-	ExtensionColorSpace                                    // color-space
+	ExtensionMID            ExtensionKind = iota + 1 // urn:ietf:params:rtp-hdrext:sdes:mid
+	ExtensionTransportCC                             // transport-wide sequence number
+	ExtensionAudioLevel                              // urn:ietf:params:rtp-hdrext:ssrc-audio-level
+	ExtensionOrientation                             // urn:3gpp:video-orientation
+	ExtensionAbsCaptureTime                          // abs-capture-time
+	ExtensionPlayoutDelay                            // playout-delay
+	ExtensionColorSpace                              // color-space
 )
+
+// IsForwarded reports whether viewers get the publisher's value. The other kinds have a
+// meaning only on one transport.
+func (k ExtensionKind) IsForwarded() bool { return k >= ExtensionAudioLevel && k < extensionKinds }
 
 // HeaderExtension is one header extension element of an incoming packet.
 type HeaderExtension struct {
@@ -56,6 +60,16 @@ type Packet struct {
 	// sum caches the checksum; it is 0 until first needed. Its type must not be copied,
 	// which keeps a copy of the packet from inheriting it.
 	sum atomic.Uint32
+}
+
+// Extension returns the value of the packet's first header extension of a kind, or nil.
+func (p *Packet) Extension(kind ExtensionKind) []byte {
+	for _, e := range p.Extensions {
+		if e.Kind == kind {
+			return e.Value
+		}
+	}
+	return nil
 }
 
 // CopyTo makes q a shallow copy of p. q must be new and not yet shared.

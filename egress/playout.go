@@ -47,10 +47,10 @@ func (s *Stream) SetPlayoutDelay(least, most time.Duration) {
 	s.ids[ExtensionPlayoutDelay] = 0 // stops forwarding
 }
 
-// encodePlayoutDelay returns the whole extension element.
+// encodePlayoutDelay returns the value of header.playoutDelay.
 func encodePlayoutDelay(id uint8, least, most time.Duration) uint32 {
 	units := func(d time.Duration) uint32 { return uint32(min(max(0, d/playoutUnit), maxPlayoutUnits)) }
-	return (uint32(id)<<4|2)<<24 | units(least)<<12 | units(max(least, most))
+	return uint32(id)<<24 | units(least)<<12 | units(max(least, most))
 }
 
 // AdaptPlayoutDelay asks the receiver to buffer frames for as long as a repair takes, while repairs

@@ -76,6 +76,7 @@ type Stream struct {
 
 	fecSSRC        uint32 // 0 without FlexFEC
 	fecPayloadType uint8
+	form           headerForm
 
 	// SetPlayoutDelay and AdaptPlayoutDelay change these under Viewer.mu.
 	ids          extensionIDs
@@ -138,6 +139,7 @@ func newStream(v *Viewer, c StreamConfig) *Stream {
 		fecNext: 1 + rand.Uint64N(1<<15-1), //nolint:gosec // as above
 	}
 	s.reached = s.next
+	s.form = s.ids.form(c.MixedExtensions)
 	return s
 }
 
@@ -427,6 +429,7 @@ func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 		ssrc:        s.ssrc,
 		mid:         s.mid,
 		ids:         &s.ids,
+		form:        s.form,
 		forward:     p.Extensions,
 
 		// On every packet, because the kernel splits only runs of equal size.

@@ -30,9 +30,9 @@ func TestStreamRewrites(t *testing.T) {
 			p.Marker = true
 			p.Extensions = []HeaderExtension{
 				{ExtensionOrientation, []byte{2}},
-				{ExtensionAudioLevel, []byte{9}},                  // not negotiated for video
-				{ExtensionMID, []byte("theirs")},                  // never forwarded
-				{ExtensionDependencyDescriptor, make([]byte, 17)}, // too long for one byte
+				{ExtensionAudioLevel, []byte{9}},        // not negotiated for video
+				{ExtensionMID, []byte("theirs")},        // never forwarded
+				{ExtensionColorSpace, make([]byte, 17)}, // too long for one byte
 			}
 			s.Write(p)
 			s.Write(src.packet(base+5, 7000, "d")) // over the wrap, two missing

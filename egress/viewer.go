@@ -25,7 +25,9 @@ type StreamConfig struct {
 	MID        string
 	SSRC       uint32
 	RTXSSRC    uint32                  // 0 if RTX was not negotiated
-	Extensions map[ExtensionKind]uint8 // negotiated ids, 1 to 14
+	Extensions map[ExtensionKind]uint8 // negotiated ids
+	// MixedExtensions allows one-byte and two-byte header extensions in the same stream.
+	MixedExtensions bool
 	// FECSSRC and FECPayloadType describe the repair stream of FlexFEC-03. FECSSRC is 0 if that was
 	// not negotiated.
 	FECSSRC        uint32

@@ -32,6 +32,8 @@ const (
 	// comfortNoise is a static payload type (RFC 3389) that G.711 publishers
 	// put between their packets. It is not forwarded as G.711.
 	comfortNoise = 13
+	// maxExtensions is the number of header extensions that are forwarded from one packet.
+	maxExtensions = 5
 )
 
 // kind indexes the two kinds of media, in binding order.
@@ -127,6 +129,7 @@ type Track struct {
 	params          parameterSets // changed under the track's lock, for ParameterSets
 	order           reorderDetector
 	h265Order       bitstream.H265Order
+	color           statedColor
 	// needsReformat is set when the profile is first detected, because viewers may have
 	// been bound before.
 	needsReformat bool
@@ -167,16 +170,8 @@ func newTrack(c *Claim, cfg TrackConfig, src Source) (*Track, error) {
 	t.params.fromSDP(cfg.Codec)
 	t.readParameterSets(&bitstream.NALs{SPS: t.params.sps, PPS: t.params.pps})
 	for id, k := range cfg.Extensions {
-		switch k {
-		case egress.ExtensionAudioLevel, egress.ExtensionOrientation, egress.ExtensionAbsCaptureTime,
-			egress.ExtensionPlayoutDelay:
+		if k.IsForwarded() {
 			t.forwarded[id] = k
-		case egress.ExtensionDependencyDescriptor:
-			// Not forwarded, so viewers rely on the payload alone. Its frame numbers
-			// restart with each publisher, and libwebrtc drops keyframes whose number
-			// is behind the last one. A descriptor with a long structure would not fit
-			// either.
-		default: // meaningful only on the publisher's own transport
 		}
 	}
 	t.recv = newReceiver(cfg.Codec.RTCPFeedback, c.ssrc, cfg.SSRC, time.Now())
@@ -334,7 +329,7 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 	if t.kind == audio && h.payloadType == comfortNoise {
 		h.payload = nil
 	}
-	var found [4]egress.HeaderExtension
+	var found [maxExtensions]egress.HeaderExtension
 	n, size := 0, len(h.payload)
 	for rest := h.extension; n < len(found); {
 		id, value, next := nextExtension(h.profile, rest)
@@ -364,6 +359,11 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 
 // forward stores a packet and writes it to the viewers. The track's lock must be held.
 func (t *Track) forward(p *egress.Packet) {
+	var at layerPosition
+	if t.kind == video {
+		at = parseLayerPosition(t.codec, p.Payload)
+		t.stateColor(p, at.end)
+	}
 	t.ring.skip(t.newest, p.Seq)
 	t.ring.store(p)
 	t.newest = max(t.newest, p.Seq)
@@ -385,10 +385,6 @@ func (t *Track) forward(p *egress.Packet) {
 		} else {
 			t.cache.add(p)
 		}
-	}
-	var at layerPosition
-	if t.kind == video {
-		at = parseLayerPosition(t.codec, p.Payload)
 		t.recordLayers(at, len(p.Payload))
 	}
 	if t.restricted == 0 {

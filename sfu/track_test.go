@@ -215,7 +215,7 @@ func testParameterSetsAreRepeated(t *testing.T) {
 func TestHeaderExtensions(t *testing.T) {
 	_, p, v := newLiveTrack(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7, Extensions: map[uint8]egress.ExtensionKind{
 		1: egress.ExtensionAudioLevel, 2: egress.ExtensionMID, 3: egress.ExtensionAbsCaptureTime,
-		4: egress.ExtensionDependencyDescriptor, 14: egress.ExtensionTransportCC,
+		4: 128, 14: egress.ExtensionTransportCC,
 	}})
 	b := datagram(101, 1, nil)
 	b[0] |= 0x10

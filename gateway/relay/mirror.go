@@ -233,6 +233,7 @@ var extensions = map[uint8]egress.ExtensionKind{
 	uint8(egress.ExtensionOrientation):    egress.ExtensionOrientation,
 	uint8(egress.ExtensionAbsCaptureTime): egress.ExtensionAbsCaptureTime,
 	uint8(egress.ExtensionPlayoutDelay):   egress.ExtensionPlayoutDelay,
+	uint8(egress.ExtensionColorSpace):     egress.ExtensionColorSpace,
 }
 
 // endTrack ends a track once its last packets have been forwarded.

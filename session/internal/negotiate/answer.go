@@ -36,6 +36,8 @@ type ViewerSection struct {
 	Codecs        []Codec // with the viewer's payload types, most preferred first
 	Extensions    map[egress.ExtensionKind]uint8
 
+	MixedExtensions bool // see attributeMixed
+
 	FECSSRC        uint32 // 0 without FlexFEC
 	FECPayloadType uint8
 }
@@ -192,7 +194,7 @@ func (a *answerSection) repairSSRC() uint32 {
 func (a *answerSection) viewerSection(s *Section) ViewerSection {
 	out := ViewerSection{
 		Kind: strings.Clone(a.kind), MID: strings.Clone(s.MID), SSRC: a.ssrc, RTXSSRC: a.repairSSRC(),
-		FECSSRC: a.fec.ssrc, FECPayloadType: a.fec.payloadType,
+		FECSSRC: a.fec.ssrc, FECPayloadType: a.fec.payloadType, MixedExtensions: s.mixed,
 		Codecs:     make([]Codec, len(a.codecs)),
 		Extensions: make(map[egress.ExtensionKind]uint8, len(a.extensions)),
 	}
@@ -376,6 +378,9 @@ func (s *Section) firstFormat() string {
 func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direction string) {
 	for _, e := range a.extensions {
 		m.Attributes = append(m.Attributes, e.attribute())
+	}
+	if s.mixed {
+		m.WithPropertyAttribute(attributeMixed)
 	}
 	m.WithPropertyAttribute(direction)
 	if a.ssrc != 0 {

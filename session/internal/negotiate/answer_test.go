@@ -255,13 +255,27 @@ func TestAnswerExtensions(t *testing.T) {
 	}
 
 	offer := strings.Replace(string(testdata(t, "fixtures/o_whep.sdp")), "a=mid:1\r\n", "a=mid:1\r\n"+
-		"a=extmap:20 urn:3gpp:video-orientation\r\na=extmap:1/sendonly urn:ietf:params:rtp-hdrext:ssrc-audio-level\r\n"+
+		"a=extmap:256 urn:3gpp:video-orientation\r\na=extmap:1/sendonly urn:ietf:params:rtp-hdrext:ssrc-audio-level\r\n"+
 		"a=extmap:2/inactive http://www.webrtc.org/experiments/rtp-hdrext/playout-delay\r\n"+
 		"a=extmap:3/sendrecv urn:ietf:params:rtp-hdrext:sdes:mid\r\na=extmap:3 "+
 		"http://www.webrtc.org/experiments/rtp-hdrext/abs-capture-time\r\na=extmap:x y\r\na=extmap:5\r\n", 1)
 	answer, sections, _ = answerViewer(t, offer)
 	if len(sections[1].Extensions) != 1 || !strings.Contains(answer, "a=extmap:3 urn:ietf:params:rtp-hdrext:sdes:mid\r\n") {
 		t.Errorf("got %v:\n%s", sections[1].Extensions, answer)
+	}
+}
+
+func TestAnswerTwoByteExtensions(t *testing.T) {
+	const color = "a=extmap:255 http://www.webrtc.org/experiments/rtp-hdrext/color-space\r\n"
+	for _, mixed := range []string{"", "a=extmap-allow-mixed\r\n"} {
+		offer := strings.NewReplacer("a=mid:1\r\n", "a=mid:1\r\n"+color, "t=0 0\r\n", "t=0 0\r\n"+mixed).Replace(string(testdata(t, "fixtures/o_whep.sdp")))
+		answer, sections, _ := answerViewer(t, offer)
+		if sections[1].Extensions[egress.ExtensionColorSpace] != 255 || !strings.Contains(answer, color) {
+			t.Errorf("got %v, want the color with ID 255:\n%s", sections[1].Extensions, answer)
+		}
+		if want := mixed != ""; sections[1].MixedExtensions != want || strings.Contains(answer, "extmap-allow-mixed") != want {
+			t.Errorf("got mixed=%t, want %t:\n%s", sections[1].MixedExtensions, want, answer)
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ func shapes() []shape {
 		{"an encoder in a headset", headset(), "", ""},
 		{"layers", layers(), "", ""},
 		{"five layers", strings.NewReplacer("a=rid:l send\n", "a=rid:l send\na=rid:x send\na=rid:y send\n", "h;m;l", "h;m;l;x;y").Replace(layers()), negotiate.ProblemSimulcast, ""},
-		{"layers without their header extension", strings.ReplaceAll(layers(), "a=extmap:10 ", "a=extmap:30 "), negotiate.ProblemSimulcast, ""},
+		{"layers without their header extension", strings.ReplaceAll(layers(), "a=extmap:10 ", "a=extmap:300 "), negotiate.ProblemSimulcast, ""},
 
 		{"40 payload types", manyPayloadTypes(), "", ""},
 		{"65 payload types", replaced("SAVPF 96 97", "SAVPF 96 97"+strings.Repeat(" 99", 63)), tooComplex, tooComplex},

@@ -13,10 +13,16 @@ import (
 const (
 	uriMID         = "urn:ietf:params:rtp-hdrext:sdes:mid"
 	uriTransportCC = "http://www.ietf.org/id/draft-holmer-rmcat-transport-wide-cc-extensions-01"
+	uriColorSpace  = "http://www.webrtc.org/experiments/rtp-hdrext/color-space"
+
+	// attributeMixed allows one-byte and two-byte header extensions in one stream (RFC 8285 section 6).
+	attributeMixed = "extmap-allow-mixed"
 )
 
 // extensionKind returns the header extension that uri identifies. It reports false for
-// unsupported extensions, which are never negotiated.
+// unsupported extensions, which are never negotiated. The dependency descriptor is one: its
+// frame numbers restart with each publisher, and libwebrtc leaves the layers out of VP8's
+// payload descriptor when it can send it.
 func extensionKind(uri string) (egress.ExtensionKind, bool) {
 	switch uri {
 	case uriRID:
@@ -37,15 +43,15 @@ func extensionKind(uri string) (egress.ExtensionKind, bool) {
 		return egress.ExtensionAbsCaptureTime, true
 	case "http://www.webrtc.org/experiments/rtp-hdrext/playout-delay":
 		return egress.ExtensionPlayoutDelay, true
-	case "https://aomediacodec.github.io/av1-rtp-spec/#dependency-descriptor-rtp-header-extension":
-		return egress.ExtensionDependencyDescriptor, true
+	case uriColorSpace:
+		return egress.ExtensionColorSpace, true
 	}
 	return 0, false
 }
 
 // Extension is an a=extmap line for a supported header extension.
 type Extension struct {
-	ID        uint8 // 1 to 14, for one-byte headers (RFC 8285 section 4.2)
+	ID        uint8
 	direction string
 	uri       string
 	Kind      egress.ExtensionKind
@@ -76,7 +82,7 @@ func parseExtension(value string) (e Extension, ok bool) {
 	}
 	id, direction, _ := strings.Cut(fields[0], "/")
 	n, err := strconv.ParseUint(id, 10, 8)
-	if err != nil || n < 1 || n > 14 {
+	if err != nil || n < 1 {
 		return e, false
 	}
 	switch direction {

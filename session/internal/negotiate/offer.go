@@ -91,6 +91,7 @@ type Section struct {
 	proto      string
 	formats    []string
 	extensions []Extension
+	mixed      bool    // see attributeMixed
 	layers     []layer // simulcast layers offered for sending; nil if none
 	source     source
 	maxMessage int   // see parseDataSection
@@ -179,6 +180,10 @@ func parseSection(i int, m *sdp.MediaDescription, d *sdp.SessionDescription) (Se
 		return s, malformed("section %d (%s) is not carried over RTP", i, s.Kind)
 	}
 	s.extensions = parseExtensions(m.Attributes, d.Attributes)
+	_, s.mixed = m.Attribute(attributeMixed)
+	if !s.mixed {
+		_, s.mixed = d.Attribute(attributeMixed)
+	}
 	s.source, s.StreamIDs = parseSource(m.Attributes)
 	s.layers = parseLayers(m.Attributes)
 	if s.layers == nil {

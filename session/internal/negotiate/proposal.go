@@ -35,6 +35,7 @@ var proposedExtensions = []struct{ kind, uri string }{
 	{"audio", "urn:ietf:params:rtp-hdrext:ssrc-audio-level"},
 	{"video", "urn:3gpp:video-orientation"},
 	{"video", "http://www.webrtc.org/experiments/rtp-hdrext/playout-delay"},
+	{"video", uriColorSpace},
 }
 
 // ProposedVideo is the index of the video section in the gateway's own offers.
@@ -89,7 +90,7 @@ func propose(live []webrtc.RTPCodecCapability) *Offer {
 	for i, kind := range []string{"audio", "video"} {
 		s := Section{
 			Kind: kind, MID: strconv.Itoa(i), Direction: "recvonly",
-			mux: true, rsize: true, proto: "UDP/TLS/RTP/SAVPF",
+			mux: true, rsize: true, mixed: true, proto: "UDP/TLS/RTP/SAVPF",
 		}
 		for _, c := range numbered {
 			if MediaKind(c.RTPCodecCapability) == kind {

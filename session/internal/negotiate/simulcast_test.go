@@ -94,7 +94,7 @@ func TestSimulcastRefusals(t *testing.T) {
 	}{
 		{"five layers", five},
 		{"no rid extension", []string{"a=rid:1 send", "a=rid:2 send", "a=simulcast:send 1;2", midLine}},
-		{"rid extension with an id of two bytes", []string{"a=rid:1 send", "a=simulcast:send 1", strings.Replace(ridLine, ":2 ", ":15 ", 1)}},
+		{"rid extension with an id above 255", []string{"a=rid:1 send", "a=simulcast:send 1", strings.Replace(ridLine, ":2 ", ":256 ", 1)}},
 		{"a layer of another codec", []string{"a=rid:1 send pt=96", "a=rid:2 send pt=98", "a=simulcast:send 1;2", ridLine}},
 	}
 	for _, c := range cases {

@@ -255,8 +255,8 @@ func (v *validator) extensions(i int) {
 		f := strings.Fields(e)
 		id, direction, _ := strings.Cut(f[0], "/")
 		was, known := offered[id+" "+f[1]]
-		if n, err := strconv.Atoi(id); !known || err != nil || n < 1 || n > 14 || seen[id] {
-			v.fault("section %d: the extension %q was not offered, comes twice, or needs two-byte headers", i, e)
+		if n, err := strconv.Atoi(id); !known || err != nil || n < 1 || n > 255 || seen[id] {
+			v.fault("section %d: the extension %q was not offered, comes twice, or has no valid ID", i, e)
 		}
 		if direction != "" && direction != reverse[was] {
 			v.fault("section %d: the extension %q was offered %q", i, e, was)

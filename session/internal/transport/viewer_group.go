@@ -76,7 +76,7 @@ func (g *ViewerGroup) Open(p ViewerParams) *Viewer {
 	streams := egress.ViewerConfig{CNAME: p.Local.CNAME}
 	for _, s := range p.Sections {
 		streams.Streams = append(streams.Streams, egress.StreamConfig{
-			Kind: s.Kind, MID: s.MID, SSRC: s.SSRC, RTXSSRC: s.RTXSSRC, Extensions: s.Extensions,
+			Kind: s.Kind, MID: s.MID, SSRC: s.SSRC, RTXSSRC: s.RTXSSRC, Extensions: s.Extensions, MixedExtensions: s.MixedExtensions,
 			FECSSRC: s.FECSSRC, FECPayloadType: s.FECPayloadType,
 		})
 	}
