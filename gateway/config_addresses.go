@@ -13,13 +13,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/node/addresses"
 	"github.com/sluicemedia/sluice/internal/node/kubernetes"
 	"github.com/sluicemedia/sluice/session"
 )
 
-// lookupTimeout limits the resolution of the names in --advertise, so that startup
-// fails visibly instead of hanging.
-const lookupTimeout = 15 * time.Second
+// The intervals at which a node reads its addresses again.
+const (
+	interfacesInterval = 2 * time.Second
+	nameInterval       = 10 * time.Second
+	kubernetesInterval = time.Minute // all pods ask one API server
+)
 
 // kubernetesPrefix begins an entry of --advertise that names a Kubernetes node.
 const kubernetesPrefix = "kubernetes:"
@@ -99,25 +103,26 @@ func (c *Config) mediaBindAddr() netip.Addr {
 	return ip.Unmap()
 }
 
-// advertisedAddrs returns the media addresses to advertise to clients: the resolved
-// entries of --advertise or, if media is a wildcard, the addresses of the selected
-// interfaces. A nil result means that media itself is advertised, and port 0 the media port.
-func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) (all []netip.AddrPort, err error) {
-	if len(c.Advertise) == 0 {
-		if !media.IsUnspecified() {
-			return nil, nil
-		}
-		addrs, err := c.interfaceAddrs()
-		for _, a := range addrs {
-			all = append(all, netip.AddrPortFrom(a, 0))
-		}
-		return all, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
+// readAddresses finds the media addresses to advertise to clients: the resolved entries of
+// --advertise or, if media is a wildcard, the addresses of the selected interfaces. If the
+// result has none, media itself is advertised.
+func (c *Config) readAddresses(ctx context.Context, media netip.Addr) (*addresses.Follower, error) {
+	var sources []addresses.Source
 	for _, entry := range c.Advertise {
-		text, port, _ := splitAdvertised(entry) // Check has validated it
-		found, err := resolveAdvertised(ctx, text, media)
+		sources = append(sources, c.advertisedSource(entry, media))
+	}
+	if len(sources) == 0 && media.IsUnspecified() {
+		sources = append(sources, c.interfacesSource())
+	}
+	return addresses.New(ctx, sources)
+}
+
+// advertisedSource returns the source for an entry of --advertise.
+func (c *Config) advertisedSource(entry string, media netip.Addr) addresses.Source {
+	text, port, _ := splitAdvertised(entry) // Check has validated it
+	resolve, interval := c.resolverOf(text, media)
+	read := func(ctx context.Context, last []netip.Addr) ([]netip.Addr, error) {
+		found, err := resolve(ctx, last)
 		if err != nil {
 			return nil, fmt.Errorf("advertise: %w", err)
 		}
@@ -125,13 +130,28 @@ func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) (all []n
 		if len(found) == 0 {
 			return nil, fmt.Errorf("advertise: %s has no address that clients can reach", text)
 		}
-		for _, a := range found {
-			if candidate := netip.AddrPortFrom(a.Unmap(), port); !slices.Contains(all, candidate) {
-				all = append(all, candidate)
-			}
-		}
+		return found, nil
 	}
-	return all, nil
+	return addresses.Source{Name: text, Port: port, Interval: interval, Read: read}
+}
+
+// interfacesSource returns the source for --interfaces.
+func (c *Config) interfacesSource() addresses.Source {
+	read := func(_ context.Context, last []netip.Addr) ([]netip.Addr, error) {
+		if last == nil {
+			return c.interfaceAddrs()
+		}
+		// A pattern without a match is a mistake only at the start. Later, its interface has gone.
+		return session.InterfaceAddresses(func(name string) bool { return matchesInterface(c.Interfaces, name) })
+	}
+	s := addresses.Source{Name: "interfaces", Interval: interfacesInterval, Read: addresses.OnInterfaceChange(read)}
+	switch {
+	case c.Env != nil && c.Env.Interfaces != nil:
+		s.Read = func(context.Context, []netip.Addr) ([]netip.Addr, error) { return c.Env.Interfaces(), nil }
+	case c.Env.IsSimulated(): // the real machine's changes do not concern it
+		s.Interval = 0
+	}
+	return s
 }
 
 // isUnreachable reports whether no client can send media to an address.
@@ -139,23 +159,28 @@ func isUnreachable(a netip.Addr) bool {
 	return a.Unmap().IsUnspecified() || a.IsMulticast() || a.Zone() != ""
 }
 
-// resolveAdvertised returns the addresses of an entry of --advertise.
-func resolveAdvertised(ctx context.Context, text string, media netip.Addr) ([]netip.Addr, error) {
+// resolverOf returns the function that resolves the host of an entry of --advertise, and how often to call it.
+func (c *Config) resolverOf(text string, media netip.Addr) (addresses.ReadFunc, time.Duration) {
 	if a, err := netip.ParseAddr(text); err == nil {
-		return []netip.Addr{a}, nil
+		return func(context.Context, []netip.Addr) ([]netip.Addr, error) { return []netip.Addr{a.Unmap()}, nil }, 0
 	}
 	if node, ok := strings.CutPrefix(text, kubernetesPrefix); ok {
-		found, err := externalIPs(ctx, node, media)
+		return func(ctx context.Context, _ []netip.Addr) ([]netip.Addr, error) {
+			found, err := externalIPs(ctx, node, media)
+			if err != nil {
+				return nil, fmt.Errorf("look up the Kubernetes node %s: %w", node, err)
+			}
+			return found, nil
+		}, kubernetesInterval
+	}
+	lookUp := addresses.OfName(c.Env, text)
+	return func(ctx context.Context, last []netip.Addr) ([]netip.Addr, error) {
+		found, err := lookUp(ctx, last)
 		if err != nil {
-			return nil, fmt.Errorf("look up the Kubernetes node %s: %w", node, err)
+			return nil, fmt.Errorf("look up %s: %w; use IP addresses if this machine cannot resolve the name", text, err)
 		}
 		return found, nil
-	}
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", text)
-	if err != nil {
-		return nil, fmt.Errorf("look up %s: %w; use IP addresses if this machine cannot resolve the name", text, err)
-	}
-	return found, nil
+	}, nameInterval
 }
 
 // externalIPs returns the public addresses of a Kubernetes node at which media can be reached.

@@ -1,12 +1,22 @@
 package gateway
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 )
+
+// advertisedAddrs returns the addresses that a node advertises at its start.
+func (c *Config) advertisedAddrs(ctx context.Context, media netip.Addr) ([]netip.AddrPort, error) {
+	found, err := c.readAddresses(ctx, media)
+	if err != nil {
+		return nil, err
+	}
+	return found.Present(), nil
+}
 
 func TestMatchesInterface(t *testing.T) {
 	defaults, err := DefaultConfig()

@@ -56,15 +56,18 @@ func (c *Config) sfu(onEvent func(sfu.Event), log *slog.Logger) sfu.Config {
 
 // turn returns the TURN settings. By default TURN listens beside media, which a reverse
 // proxy does not hide, and TURN over TLS beside HTTPS.
-func (c *Config) turn(media netip.AddrPort, https net.Addr, baseURL string) iceserver.Config {
+func (c *Config) turn(media netip.AddrPort, https net.Addr, baseURL func() string) iceserver.Config {
 	cfg := iceserver.Config{
 		Address: withDefaultHost(c.TURN, media), Optional: c.TURN == defaultTURN, TLSAddress: withDefaultHost(c.TURNTLS, https),
 		RelayPorts: c.TURNPorts, Advertised: len(c.Advertise) > 0,
 	}
-	for _, text := range []string{c.NodeURL, baseURL} {
-		if u, err := url.Parse(text); err == nil {
-			cfg.TLSName = cmp.Or(cfg.TLSName, u.Hostname())
+	cfg.TLSName = func() (name string) {
+		for _, text := range []string{c.NodeURL, baseURL()} {
+			if u, err := url.Parse(text); err == nil {
+				name = cmp.Or(name, u.Hostname())
+			}
 		}
+		return name
 	}
 	return cfg
 }

@@ -63,12 +63,13 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		if !ip.IsValid() {
 			ip = netip.IPv6Unspecified()
 		}
-		var candidates []netip.AddrPort
-		candidates, err = c.advertisedAddrs(ctx, ip.Unmap())
-		n.Addresses = addrsOf(candidates)
+		found, err := c.readAddresses(ctx, ip.Unmap())
 		if err != nil {
 			n.Refused = append(n.Refused, err)
-		} else if len(n.Addresses) == 0 {
+			return n
+		}
+		n.Addresses = addrsOf(found.Present())
+		if len(n.Addresses) == 0 {
 			n.Addresses = []netip.Addr{ip.Unmap()}
 		}
 	}

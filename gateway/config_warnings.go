@@ -27,7 +27,7 @@ func warnOfExposure(cfg *Config, log *slog.Logger) {
 func warnOfMissingNetwork(cfg *Config, advertised []netip.AddrPort, log *slog.Logger) {
 	isReachable := slices.ContainsFunc(advertised, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 	if len(cfg.Advertise) == 0 && len(advertised) > 0 && !isReachable {
-		log.Warn("no network interface has an address, so media reaches only this machine: restart the node once one has, or set --advertise")
+		log.Warn("no network interface has an address, so media reaches only this machine until one has")
 	}
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/playout"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/addresses"
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/internal/node/inflight"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -54,7 +55,9 @@ import (
 type Gateway struct {
 	cfg Config // as it was at the start
 	log *slog.Logger
-	url string // the public base URL, without a trailing slash
+	url string // the public base URL at the start, without a trailing slash; see api.URLs
+
+	presentURL atomic.Pointer[string] // see URL
 
 	// The components, in the order in which New creates them.
 	memory        *memory.Ledger
@@ -68,6 +71,7 @@ type Gateway struct {
 	outbox        *outbox.Outbox
 	inFlight      *inflight.Budget
 	http          *listener.HTTP
+	addresses     *addresses.Follower
 	collector     *analytics.Collector // nil if analytics events have no destination
 	roomLog       *roomlog.Log
 	attendance    share.Attendance
@@ -144,8 +148,9 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 	return g, nil
 }
 
-// URL returns the public base URL of the service, without a trailing slash.
-func (g *Gateway) URL() string { return g.url }
+// URL returns the public base URL of the service, without a trailing slash. Without --url, it may
+// change with the node's addresses.
+func (g *Gateway) URL() string { return *g.presentURL.Load() }
 
 // LocalURL returns the base URL at which the node itself listens.
 func (g *Gateway) LocalURL() string { return g.cfg.scheme() + "://" + g.http.Addr().String() }

@@ -68,7 +68,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		Node: g.node, Reconcile: g.rooms.Reconcile,
 		Access: g.access, LocalOnly: !cfg.Open, Aliases: cfg.Aliases, AllowQueryToken: cfg.AuthAllowQuery, AllowBareToken: cfg.AuthAllowBare, InFlight: g.inFlight, Log: g.log,
 		OnEncoder: g.ingest.NoteEncoder,
-		URLs:      api.URLs{Base: g.url, FollowHost: cfg.URL == "", Advertised: g.media.Sessions.Candidates(), RelativeLocation: cfg.RelativeLocation},
+		URLs:      api.URLs{Base: g.url, Present: g.URL, FollowHost: cfg.URL == "", Advertised: table.Candidates, RelativeLocation: cfg.RelativeLocation},
 		Origins: api.Origins{
 			URLs:        append([]string{g.url, cfg.NodeURL}, cfg.CORSOrigins...),
 			Hosts:       slices.Concat(cfg.ACMEDomains, cfg.Advertise, []string{cfg.HTTP}),

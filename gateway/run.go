@@ -69,11 +69,11 @@ func (g *Gateway) startWorkers(ctx context.Context) {
 	ctx, g.stopWorkers = context.WithCancel(ctx)
 	workers := []func(context.Context){
 		g.memory.Run, g.certs.Run, g.admission.Run, g.uplink.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
-		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run, g.drainer.Run,
+		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run, g.drainer.Run, g.followAddresses,
 		func(context.Context) { g.media.ServeTCP() },
 	}
-	if addrs := g.media.Sessions.Candidates(); g.node.Clustered() && len(addrs) > 0 {
-		workers = append(workers, func(ctx context.Context) { g.node.WarnOfSharedAddress(ctx, addrs[0], g.log) })
+	if g.node.Clustered() {
+		workers = append(workers, func(ctx context.Context) { g.node.WarnOfSharedAddress(ctx, g.media.Sessions.Candidates, g.log) })
 	}
 	if !g.cfg.Env.IsSimulated() { // these concern the real machine
 		workers = append(workers,

@@ -97,12 +97,14 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	advertised, err := cfg.advertisedAddrs(ctx, addr.Addr())
+	g.addresses, err = cfg.readAddresses(ctx, addr.Addr())
 	if err != nil {
 		return err
 	}
+	advertised := g.addresses.Present()
 	warnOfMissingNetwork(cfg, advertised, g.log)
 	g.url = cfg.baseURL(g.http.Addr(), addrsOf(advertised), g.secrets.cert.Load(), g.log)
+	g.presentURL.Store(&g.url)
 	g.collector = g.newCollector()
 	g.media, err = listener.ListenMedia(g.http.Ports, session.Config{
 		Node: g.node.ID, URL: g.url, Media: addr, Candidates: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
@@ -112,7 +114,7 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	if err != nil {
 		return settingError("media", err)
 	}
-	turn := cfg.turn(g.MediaAddr(), g.http.Addr(), g.url)
+	turn := cfg.turn(g.MediaAddr(), g.http.Addr(), g.URL)
 	turn.Node, turn.Ports, turn.Sessions, turn.Log, turn.Env = g.node, g.http.Ports, g.media.Sessions, g.log, cfg.Env
 	turn.Memory = g.memory
 	g.turn, err = iceserver.Listen(turn)
@@ -125,7 +127,7 @@ func (g *Gateway) openRooms(context.Context) error {
 	rooms := cfg.sfu(g.onRoomEvent, g.log)
 	rooms.OnLayer, rooms.Memory = g.collector.OnLayer, g.memory
 	g.sfu = sfu.NewRooms(rooms, g.log)
-	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, SFU: g.sfu, BaseURL: g.url, Sink: g.onLogEvent, Log: g.log, Memory: g.memory})
+	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, SFU: g.sfu, BaseURL: g.URL, Sink: g.onLogEvent, Log: g.log, Memory: g.memory})
 	g.relay = relay.New(relay.Config{Rooms: g.sfu, Node: g.node.ID, Region: cfg.Region, Log: g.log, Fanout: cfg.RelayFanout, Memory: g.memory})
 	g.edges = placement.NewEdges(g.node, g.rpc, g.sfu, g.relay, g.log)
 	g.whip = &whip.Endpoint{Rooms: g.sfu, Sessions: sessions}
@@ -160,7 +162,7 @@ func (g *Gateway) openRooms(context.Context) error {
 	// The directory must exist to be locked. If it cannot be created, the first recording reports why.
 	_ = os.MkdirAll(archive.Dir, 0o700)
 	g.record, err = record.Open(record.Config{
-		Archive: archive, Node: g.node, RPC: g.rpc, BaseURL: g.url, Publish: g.onRecordingEvent,
+		Archive: archive, Node: g.node, RPC: g.rpc, BaseURL: g.URL, Publish: g.onRecordingEvent,
 		Share: cfg.RecordShare, OnSharedStart: g.onSharedRecordingStart,
 	})
 	return settingError("record-dir", err)
@@ -189,7 +191,7 @@ func (g *Gateway) openPlacement(context.Context) error {
 		Node: g.node, Placer: g.placer, Owner: g.owner, SFU: g.sfu, Sessions: sessions, TURN: g.turn,
 		PendingRecordings: func() int { return g.record.Archive.Pending() + g.record.Notifier.Pending() + g.dvr.Pending() },
 		IsRevocable:       func(l session.Labels) bool { return g.access.Enabled() && !access.AdmissionOf(l).IsPublic() },
-		WHIP:              g.whip, WHEP: g.whep, MarkMove: g.collector.MarkMove, BaseURL: g.url, UseNodeURL: g.cfg.URL == "", Log: g.log,
+		WHIP:              g.whip, WHEP: g.whep, MarkMove: g.collector.MarkMove, BaseURL: g.URL, UseNodeURL: g.cfg.URL == "", Log: g.log,
 	}, g.cfg.drainSettings())
 	return nil
 }

@@ -18,7 +18,7 @@ func openSharing(g *Gateway) (feature, error) {
 	g.attendance.Attach(g.record.Archive, g.roomLog.Hub)
 	g.presence = presence.NewHub()
 	g.inbox = share.NewInbox(share.InboxConfig{
-		Registry: g.node.Registry, BaseURL: g.url, Log: g.log,
+		Registry: g.node.Registry, BaseURL: g.URL, Log: g.log,
 		Send: func(identity string, r share.Recording) {
 			if g.presence.IsLocal(identity) {
 				e := presence.NewEvent(events.RecordingAvailable, r)

@@ -195,7 +195,7 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 		}
 		return nil, "", err
 	}
-	reply = s.restartReply.Marshal(negotiate.AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.candidates, Near: s.near, TCP: s.t.cfg.TCP})
+	reply = s.restartReply.Marshal(negotiate.AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.sharedCandidates(), Near: s.near, TCP: s.t.cfg.TCP})
 	etag = newETag()
 	s.mu.Lock()
 	defer s.mu.Unlock()

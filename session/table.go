@@ -47,7 +47,7 @@ type Table struct {
 	plane          *egress.Plane
 	publisherGroup *transport.PublisherGroup
 	viewerGroup    *transport.ViewerGroup
-	candidates     []netip.AddrPort
+	candidates     atomic.Pointer[[]netip.AddrPort] // the slice is never modified
 
 	staleAge, deleteTimeout, proposalTimeout time.Duration // constants that tests change
 
@@ -97,12 +97,13 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 		causes:          map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 	}
 	t.admission.init()
-	t.candidates, err = mux.Candidates(m.Addr(), cfg.advertised())
+	candidates, err := mux.Candidates(m.Addr(), cfg.advertised())
 	if err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
+	t.candidates.Store(&candidates)
 	shared := transport.Config{
-		Mux: m, Certificate: cert, Fingerprint: fingerprint, Candidates: t.candidates, TCP: cfg.TCP, Log: log,
+		Mux: m, Certificate: cert, Fingerprint: fingerprint, Candidates: t.sharedCandidates, TCP: cfg.TCP, Log: log,
 		ConnectTimeout: cfg.ConnectTimeout, ConsentTimeout: cfg.ConsentTimeout,
 	}
 	t.publisherGroup, err = transport.NewPublisherGroup(shared)
@@ -125,7 +126,15 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 func (t *Table) MediaAddr() netip.AddrPort { return t.mux.Addr() }
 
 // Candidates returns the addresses that answers advertise.
-func (t *Table) Candidates() []netip.AddrPort { return slices.Clone(t.candidates) }
+func (t *Table) Candidates() []netip.AddrPort { return slices.Clone(t.sharedCandidates()) }
+
+// sharedCandidates is like Candidates, but the caller must not modify the result.
+func (t *Table) sharedCandidates() []netip.AddrPort { return *t.candidates.Load() }
+
+// SetCandidates replaces Config.Candidates for later answers and ICE restarts. Existing sessions continue.
+func (t *Table) SetCandidates(list []netip.AddrPort) {
+	t.candidates.Store(new(mux.WithPort(list, t.mux.Addr().Port())))
+}
 
 // OpenPublisher answers a publisher's offer and opens its session. It returns an
 // *OfferError for an unacceptable offer, ErrClosed if the Table is closing and

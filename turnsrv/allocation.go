@@ -114,6 +114,18 @@ func (a *allocation) lookup(address netip.AddrPort) (p *peer, permitted, ended b
 	return a.peers[address], a.hosts[address.Addr()], a.ended
 }
 
+// pathAddresses returns the addresses of the peers that have an in-memory path.
+func (a *allocation) pathAddresses() (list []netip.AddrPort) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	for address, p := range a.peers {
+		if p.path != nil {
+			list = append(list, address)
+		}
+	}
+	return list
+}
+
 // peer returns the peer for a media address, opening a path to it if necessary. It
 // returns nil if the address cannot be reached. Only the packetConn's goroutine may
 // open a path.

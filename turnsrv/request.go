@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/pion/logging"
@@ -173,17 +174,23 @@ func (g generator) AllocateConn(string, int) (net.Conn, net.Addr, error) {
 }
 
 // permit is pion's permission handler. It reports whether the client may send to host.
-// For ChannelBind it checks the port too.
-func (pc *packetConn) permit(_ net.Addr, host net.IP) bool {
+// For ChannelBind it checks the port too. The client may keep using an in-memory path to
+// an address that this process no longer has.
+func (pc *packetConn) permit(client net.Addr, host net.IP) bool {
 	t, ok := pc.server.targets.Load(), false
+	var paths []netip.AddrPort
+	if a := pc.allocationOf(addrPort(client)); a != nil {
+		paths = a.pathAddresses()
+	}
 	if messageType(pc.request.message) == channelRequest {
 		if number := attribute(pc.request.message, attrChannel); len(number) != 4 || number[0]>>6 != 1 { // pion accepts any number
 			pc.refuse(stun.CodeBadRequest, RefusedChannel)
 			return false
 		}
-		ok = t.has(peerOf(pc.request.message))
+		peer := peerOf(pc.request.message)
+		ok = t.has(peer) || slices.Contains(paths, peer)
 	} else if address, valid := netip.AddrFromSlice(host); valid {
-		ok = t.hosts[address]
+		ok = t.hosts[address] || slices.ContainsFunc(paths, func(p netip.AddrPort) bool { return p.Addr() == address })
 	}
 	if !ok {
 		pc.refuse(stun.CodeForbidden, RefusedPeer)

@@ -27,6 +27,9 @@ type Server struct {
 	reading          sync.WaitGroup // pion's goroutines, which block in ReadFrom
 	draining         atomic.Bool
 
+	addressMu sync.Mutex // guards others, cfg.Media and cfg.Relayed; no other lock is taken under it
+	others    []netip.AddrPort
+
 	mu             sync.Mutex // guards the rest
 	closing        bool
 	allocations    map[*allocation]struct{}
@@ -50,7 +53,7 @@ func New(cfg Config) (*Server, error) {
 		perSession:       make(map[string]int), perAddress: make(map[netip.Addr]int), perSubnet: make(map[netip.Addr]int),
 		packetConns: make(map[*packetConn]struct{}), connsPerSubnet: make(map[netip.Addr]int), ports: make(map[uint16]bool),
 	}
-	s.SetOthers(nil)
+	s.SetOwn(cfg.Media, cfg.Relayed)
 	err := cfg.check()
 	for _, c := range cfg.Packets {
 		if err == nil {
@@ -74,7 +77,22 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) now() time.Duration { return time.Since(s.started) }
 
 // SetOthers replaces the media addresses of other nodes.
-func (s *Server) SetOthers(others []netip.AddrPort) { s.targets.Store(newTargets(s.cfg.Media, others)) }
+func (s *Server) SetOthers(others []netip.AddrPort) {
+	s.addressMu.Lock()
+	defer s.addressMu.Unlock()
+	s.others = others
+	s.targets.Store(newTargets(s.cfg.Media, s.others))
+}
+
+// SetOwn replaces Config.Media and Config.Relayed. Existing allocations keep their relayed
+// addresses and their in-memory paths.
+func (s *Server) SetOwn(media []netip.AddrPort, relayed []netip.Addr) {
+	s.addressMu.Lock()
+	defer s.addressMu.Unlock()
+	s.cfg.Media = media
+	s.cfg.Relayed = relayed
+	s.targets.Store(newTargets(s.cfg.Media, s.others))
+}
 
 // Drain sets whether new allocations are refused.
 func (s *Server) Drain(on bool) { s.draining.Store(on) }
@@ -175,6 +193,8 @@ func (s *Server) freePort(port uint16) {
 // relayedFor returns the relayed address of the requested family. If family is 0, it
 // prefers IPv4 (RFC 8656 section 7.2) and falls back to the first address.
 func (s *Server) relayedFor(family byte) (netip.Addr, bool) {
+	s.addressMu.Lock()
+	defer s.addressMu.Unlock()
 	first := func(is4 bool) (netip.Addr, bool) {
 		i := slices.IndexFunc(s.cfg.Relayed, func(a netip.Addr) bool { return a.Is4() == is4 })
 		if i < 0 {
@@ -188,5 +208,5 @@ func (s *Server) relayedFor(family byte) (netip.Addr, bool) {
 	if a, ok := first(true); ok {
 		return a, true
 	}
-	return s.cfg.Relayed[0], true
+	return first(false)
 }

@@ -303,7 +303,7 @@ func (v *remoteCheck) evaluateCandidates(p *probe) Result {
 	case len(list) == 0:
 		return fault(remedy, "the answer has no usable candidates")
 	case !anyPublic(v.addresses) && !v.isLocal() && allLoopback(list):
-		return fault("set --media to an address that other machines can reach, such as 0.0.0.0:8189, or restart a node that started before its network", "clients are told to send media to %s, which is their own loopback address", joinAddrs(list))
+		return fault("set --media to an address that other machines can reach, such as 0.0.0.0:8189, or connect the machine to a network", "clients are told to send media to %s, which is their own loopback address", joinAddrs(list))
 	case anyPublic(v.addresses) && !anyPublic(list):
 		return fault(remedy, "the service is at %s, but clients are told to send media to %s, which only its own network can reach", joinAddrs(v.addresses), joinAddrs(list))
 	case !v.isLocal() && len(v.addresses) > 0 && !sharesFamily(v.addresses, list):
@@ -352,7 +352,7 @@ func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message)
 			if slices.Contains(v.addresses, at.Addr()) {
 				remedy += ". If that address is a proxy's, advertise the server's own"
 			} else {
-				remedy = fmt.Sprintf("check that %s is the server's address (--advertise sets it, and a change needs a restart); if it is, %s", at.Addr(), remedy)
+				remedy = fmt.Sprintf("check that %s is the server's address (--advertise sets it); if it is, %s", at.Addr(), remedy)
 			}
 			return fault(remedy, "%s", describeTimeout(err))
 		}

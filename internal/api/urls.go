@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -14,11 +15,13 @@ import (
 
 // URLs says how the URLs in a response are adapted to its request. Handlers begin all URLs with Base.
 type URLs struct {
-	Base string // the node's base URL, without a trailing slash
+	Base string // the node's base URL at its start, without a trailing slash
+	// Present returns what replaces Base now. They differ if Base has an address that has changed since.
+	Present func() string
 	// FollowHost replaces Base by the origin that the client asked for, unless that has an unknown public
 	// name. It is never stored, signed or cached, so a forged Host affects only its sender.
 	FollowHost bool
-	Advertised []netip.AddrPort // the node's media addresses
+	Advertised func() []netip.AddrPort // returns the node's media addresses
 	// RelativeLocation reduces the Location of a new session to a path, unless its offer was redirected.
 	RelativeLocation bool
 
@@ -32,10 +35,10 @@ func (u *URLs) baseFor(r *http.Request) string {
 	}
 	asked := reach.Of(r).Origin
 	if asked == "" || strings.HasPrefix(asked, "https:") != strings.HasPrefix(u.Base, "https:") {
-		return u.Base
+		return u.Present()
 	}
 	if host := hostOf(asked); !reach.IsLocalHost(host) && !u.origins.isOwnHost(host) {
-		return u.Base
+		return u.Present()
 	}
 	return asked
 }
@@ -43,7 +46,7 @@ func (u *URLs) baseFor(r *http.Request) string {
 // isInternal reports whether a host works only inside the deployment: on loopback, or on a private
 // network that the node does not advertise.
 func (u *URLs) isInternal(host string) bool {
-	isAdvertised := slices.ContainsFunc(u.Advertised, func(a netip.AddrPort) bool { return a.Addr().String() == host })
+	isAdvertised := slices.ContainsFunc(u.Advertised(), func(a netip.AddrPort) bool { return a.Addr().String() == host })
 	return httpx.IsLoopback(host) || reach.IsLocalHost(host) && !isAdvertised
 }
 
@@ -57,16 +60,35 @@ func (r *Request) Rebase(text string) string {
 	own, ownErr := url.Parse(r.urls.Base)
 	asked, askedErr := url.Parse(base)
 	if ownErr != nil || askedErr != nil || r.urls.isInternal(asked.Hostname()) && asked.Port() == own.Port() {
+		return r.Present(text)
+	}
+	return r.urls.move(text, base)
+}
+
+// Present adapts a URL of this node, of any protocol, to the node's present address. Unlike Rebase, it
+// ignores the request's Host, so it suits URLs that hold a secret.
+func (r *Request) Present(text string) string {
+	if r.urls == nil || !r.urls.FollowHost {
 		return text
 	}
-	if rest, ok := strings.CutPrefix(text+"/", r.urls.Base+"/"); ok {
+	if present := r.urls.Present(); present != r.urls.Base {
+		return r.urls.move(text, present)
+	}
+	return text
+}
+
+// move replaces Base in a URL by base. In the URL of another protocol, it replaces only the host.
+func (u *URLs) move(text, base string) string {
+	if rest, ok := strings.CutPrefix(text+"/", u.Base+"/"); ok {
 		return strings.TrimSuffix(base+"/"+rest, "/")
 	}
+	own, ownErr := url.Parse(u.Base)
+	target, targetErr := url.Parse(base)
 	other, err := url.Parse(text)
-	if err != nil || other.Hostname() != own.Hostname() || other.Port() == "" {
+	if errors.Join(ownErr, targetErr, err) != nil || other.Hostname() != own.Hostname() || other.Port() == "" {
 		return text
 	}
-	other.Host = net.JoinHostPort(asked.Hostname(), other.Port())
+	other.Host = net.JoinHostPort(target.Hostname(), other.Port())
 	return other.String()
 }
 

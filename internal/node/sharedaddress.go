@@ -15,12 +15,16 @@ const addressCheckInterval = 10 * time.Second
 
 // WarnOfSharedAddress logs when another node begins to advertise this node's first media address, until
 // ctx is done. Further addresses may be alike without harm, as those of Docker's bridges are.
-func (n *Node) WarnOfSharedAddress(ctx context.Context, first netip.AddrPort, log *slog.Logger) {
+func (n *Node) WarnOfSharedAddress(ctx context.Context, candidates func() []netip.AddrPort, log *slog.Logger) {
 	for reported := ""; retry.Sleep(ctx, addressCheckInterval) == nil; {
-		other := n.otherNodeAt(first)
+		present := candidates()
+		if len(present) == 0 {
+			continue
+		}
+		other := n.otherNodeAt(present[0])
 		if other != "" && other != reported {
 			log.Warn("another node advertises the same media address, so clients reach only one of them: give each node its own address or port in --advertise",
-				"node", other, "address", first)
+				"node", other, "address", present[0])
 		}
 		reported = other
 	}

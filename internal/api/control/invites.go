@@ -87,7 +87,7 @@ func (h *Invites) create(w http.ResponseWriter, r *api.Request) error {
 	view.Secret, view.URLs = secret, map[string]string{}
 	for _, page := range []string{"meet", "play", "publish", "embed"} {
 		// Browsers do not send the fragment to servers or in a Referer.
-		view.URLs[page] = h.BaseURL + "/" + page + "/" + r.Room() + "#invite=" + secret
+		view.URLs[page] = r.Present(h.BaseURL) + "/" + page + "/" + r.Room() + "#invite=" + secret
 	}
 	w.Header().Set("Location", h.BaseURL+"/v1/rooms/"+r.Room()+"/invites/"+invite.ID)
 	return httpx.WriteJSON(w, http.StatusCreated, view)

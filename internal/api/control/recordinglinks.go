@@ -67,7 +67,7 @@ func (h *RecordingLinks) create(w http.ResponseWriter, r *api.Request, found rec
 	}
 	view := viewLink(link)
 	// Browsers do not send the fragment to servers or in a Referer.
-	view.Secret, view.URL = secret, h.BaseURL+"/recordings/"+found.Room+"?play="+found.ID+"#link="+secret
+	view.Secret, view.URL = secret, r.Present(h.BaseURL)+"/recordings/"+found.Room+"?play="+found.ID+"#link="+secret
 	w.Header().Set("Location", h.Service.URL(found.ID)+"/links/"+link.ID)
 	return httpx.WriteJSON(w, http.StatusCreated, view)
 }

@@ -287,7 +287,7 @@ func (h *Handlers) indexURL(r *api.Request, prefix, key string) string {
 	if key == "" {
 		return r.Rebase(index)
 	}
-	return index + "?" + keyParam + "=" + key
+	return r.Present(index) + "?" + keyParam + "=" + key
 }
 
 // Collect is a metrics.Source.

@@ -28,6 +28,18 @@ type Env struct {
 	Inspect func(component any)
 	// CPU, if not nil, returns the cumulative CPU time that the node should measure.
 	CPU func() time.Duration
+	// Lookup, if not nil, resolves the node's own names, like net.Resolver.LookupNetIP.
+	Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	// Interfaces, if not nil, returns the addresses of the machine's interfaces.
+	Interfaces func() []netip.Addr
+}
+
+// LookupNetIP resolves one of the node's own names.
+func (e *Env) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
+	if e != nil && e.Lookup != nil {
+		return e.Lookup(ctx, network, host)
+	}
+	return net.DefaultResolver.LookupNetIP(ctx, network, host)
 }
 
 // CPUTime returns the CPU time of a node that shares its process.

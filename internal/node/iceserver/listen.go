@@ -31,9 +31,9 @@ type Config struct {
 	Address string // HOST:PORT for UDP and TCP; "" for none
 	// Optional means that the node runs without Address if that is in use.
 	Optional   bool
-	TLSAddress string // HOST:PORT for TLS; "" for none
-	TLSName    string // the host name in the certificate; "" leaves TLSAddress unadvertised
-	RelayPorts string // see turnsrv.ParsePorts
+	TLSAddress string        // HOST:PORT for TLS; "" for none
+	TLSName    func() string // returns the host name in the certificate; "" leaves TLSAddress unadvertised
+	RelayPorts string        // see turnsrv.ParsePorts
 	// Advertised means that clients must use the media addresses to reach TURN, even if
 	// it listens on a specific address.
 	Advertised bool
@@ -48,7 +48,7 @@ type Config struct {
 
 // Listen starts the TURN server, or returns a disabled one if there is no address.
 func Listen(cfg Config) (_ *TURN, err error) {
-	t := &TURN{node: cfg.Node, keys: &keyring{registry: cfg.Node.Registry}, log: cfg.Log}
+	t := &TURN{node: cfg.Node, keys: &keyring{registry: cfg.Node.Registry}, log: cfg.Log, cfg: cfg}
 	sessions := cfg.Sessions
 	isLocal := func(id string) bool { return node.OfSession(id) == cfg.Node.ID }
 	server := turnsrv.Config{
@@ -68,6 +68,7 @@ func Listen(cfg Config) (_ *TURN, err error) {
 		server.Ports, err = turnsrv.ParsePorts(cfg.RelayPorts)
 		if err == nil {
 			t.server, err = turnsrv.New(server) // owns the sockets, even if it fails
+			t.FollowAddresses()
 			return t, err
 		}
 	}
@@ -96,9 +97,7 @@ func (t *TURN) listenAll(cfg Config, server *turnsrv.Config) error {
 			return fmt.Errorf("turn-tls: %w", err)
 		}
 		server.Listeners = append(server.Listeners, l)
-		if cfg.TLSName != "" {
-			t.uris = append(t.uris, uriOf("turns", cfg.TLSName, addrPortOf(l).Port(), "tcp"))
-		}
+		t.tlsPort = addrPortOf(l).Port()
 	}
 	return nil
 }
@@ -120,21 +119,48 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 			return err
 		}
 		server.Packets, server.Listeners = append(server.Packets, packets), append(server.Listeners, tcp)
-		hosts := withPublicAddr(server.Relayed, cfg.Sessions)
-		if ip := bound.Addr().Unmap(); !cfg.Advertised && !ip.IsUnspecified() {
+		t.bound = bound
+		return nil
+	}
+}
+
+// announcement says where clients reach the TURN server. It is never modified.
+type announcement struct {
+	uris []string // in the order of preference
+	// addresses has the server's address for each media address, unless it is announced at only one.
+	addresses []netip.AddrPort
+}
+
+// FollowAddresses adapts the server and its URIs to the present candidates of the session table. It must
+// not be called concurrently.
+func (t *TURN) FollowAddresses() {
+	if t.server != nil {
+		t.server.SetOwn(MediaAddrs(t.cfg.Sessions), relayAddrs(t.cfg.Sessions))
+		t.announced.Store(t.announce())
+	}
+}
+
+func (t *TURN) announce() *announcement {
+	a, sessions := &announcement{}, t.cfg.Sessions
+	if t.bound.IsValid() {
+		hosts := withPublicAddr(relayAddrs(sessions), sessions)
+		if ip := t.bound.Addr().Unmap(); !t.cfg.Advertised && !ip.IsUnspecified() {
 			hosts = []netip.Addr{ip}
 		} else {
-			for _, c := range cfg.Sessions.Candidates() {
-				t.addresses = append(t.addresses, netip.AddrPortFrom(c.Addr().Unmap(), publicPort(bound, c.Addr(), cfg.Sessions)))
+			for _, c := range sessions.Candidates() {
+				a.addresses = append(a.addresses, netip.AddrPortFrom(c.Addr().Unmap(), publicPort(t.bound, c.Addr(), sessions)))
 			}
 		}
 		for _, transport := range plainTransports {
 			for _, host := range hosts {
-				t.uris = append(t.uris, uriOf("turn", host.String(), publicPort(bound, host, cfg.Sessions), transport))
+				a.uris = append(a.uris, uriOf("turn", host.String(), publicPort(t.bound, host, sessions), transport))
 			}
 		}
-		return nil
 	}
+	if name := t.cfg.TLSName(); t.tlsPort != 0 && name != "" {
+		a.uris = append(a.uris, uriOf("turns", name, t.tlsPort, "tcp"))
+	}
+	return a
 }
 
 // withPublicAddr adds the node's first public IPv4 address to hosts, which may have only a private one.

@@ -16,9 +16,9 @@ func TestTLSListenerIsAdvertisedOnlyWithName(t *testing.T) {
 	for _, name := range []string{"turn.example", ""} {
 		log := slog.New(slog.DiscardHandler)
 		shared := ports.New(ports.Config{TLS: &tls.Config{MinVersion: tls.VersionTLS12}, Log: log})
-		var turn TURN
+		turn := TURN{cfg: Config{TLSAddress: "127.0.0.1:0", TLSName: func() string { return name }, Ports: shared, Log: log}}
 		var server turnsrv.Config
-		if err := turn.listenAll(Config{TLSAddress: "127.0.0.1:0", TLSName: name, Ports: shared, Log: log}, &server); err != nil {
+		if err := turn.listenAll(turn.cfg, &server); err != nil {
 			t.Fatal(err)
 		}
 		listener := server.Listeners[0]
@@ -26,8 +26,8 @@ func TestTLSListenerIsAdvertisedOnlyWithName(t *testing.T) {
 		if name != "" {
 			want = []string{fmt.Sprintf("turns:%s:%d?transport=tcp", name, addrPortOf(listener).Port())}
 		}
-		if !slices.Equal(turn.uris, want) {
-			t.Errorf("name %q: got URIs %q, want %q", name, turn.uris, want)
+		if got := turn.announce().uris; !slices.Equal(got, want) {
+			t.Errorf("name %q: got URIs %q, want %q", name, got, want)
 		}
 		if err := listener.Close(); err != nil {
 			t.Error(err)

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/reach"
@@ -20,11 +21,12 @@ const refreshInterval = time.Second
 
 // TURN is the node's TURN server. If TURN is disabled, its methods do nothing.
 type TURN struct {
-	server *turnsrv.Server // nil if disabled
-	uris   []string        // in the order of preference
-	socket *udp.Conn       // nil if UDP is off or shares the media socket
-	// addresses has the server's address for each media address, unless it is announced at only one.
-	addresses []netip.AddrPort
+	server    *turnsrv.Server // nil if disabled
+	socket    *udp.Conn       // nil if UDP is off or shares the media socket
+	cfg       Config
+	bound     netip.AddrPort // of UDP and TCP; zero if they are off
+	tlsPort   uint16         // 0 if TLS is off
+	announced atomic.Pointer[announcement]
 
 	node *node.Node
 	keys *keyring
@@ -78,15 +80,16 @@ func (t *TURN) Login(ctx context.Context, user string, until time.Time) (usernam
 
 // urisNear returns the server's URIs, after those of the address that suits a client best if they lack it.
 func (t *TURN) urisNear(near []netip.Addr) (uris []string) {
-	if len(near) > 0 && len(t.addresses) > 0 {
-		best := reach.Order(t.addresses, near)[0]
+	a := t.announced.Load()
+	if len(near) > 0 && len(a.addresses) > 0 {
+		best := reach.Order(a.addresses, near)[0]
 		for _, transport := range plainTransports {
-			if uri := uriOf("turn", best.Addr().String(), best.Port(), transport); !slices.Contains(t.uris, uri) {
+			if uri := uriOf("turn", best.Addr().String(), best.Port(), transport); !slices.Contains(a.uris, uri) {
 				uris = append(uris, uri)
 			}
 		}
 	}
-	return append(uris, t.uris...)
+	return append(uris, a.uris...)
 }
 
 // servers returns the server's URIs with credentials for a user, whose reach.Route has near.
@@ -109,7 +112,7 @@ func (t *TURN) String() string {
 	if t.server == nil {
 		return "off"
 	}
-	return strings.Join(t.uris, "  ")
+	return strings.Join(t.announced.Load().uris, "  ")
 }
 
 // EndSession closes the allocations of the session with the given public ID.

@@ -125,7 +125,7 @@ type Config struct {
 	// public ID. cancel is called if the client does not receive that URL.
 	MarkMove func(id string, query url.Values) (cancel func())
 	// Clients reconnect to BaseURL. With UseNodeURL they prefer the URL of the room's owner.
-	BaseURL    string
+	BaseURL    func() string
 	UseNodeURL bool
 
 	Log *slog.Logger

@@ -58,7 +58,7 @@ func (r *run) isPlainPublisher(info session.Info) bool {
 // requestReconnect asks a session's client to reconnect to the room's owner or, if it is
 // a viewer, to a node of this region. It reports whether the client reads its events.
 func (r *run) requestReconnect(s *session.Session, info session.Info, owner string) bool {
-	base, target := r.BaseURL, owner
+	base, target := r.BaseURL(), owner
 	regional := info.Role == session.RoleViewer && r.Node.Region != ""
 	if regional {
 		target = r.Placer.Successor(owner)

@@ -28,7 +28,7 @@ func TestSlowStartDelaysOnlyItsRoom(t *testing.T) {
 		defer rooms.Close()
 		archive := recording.Config{Dir: t.TempDir(), Rooms: rooms, Rotate: time.Hour, Log: log}
 		s, err := Open(Config{
-			Archive: archive, Node: n, RPC: noderpc.New(n, log),
+			Archive: archive, Node: n, RPC: noderpc.New(n, log), BaseURL: func() string { return "" },
 			Publish: func(room string, _ events.Type, _ any) {
 				if room == "slow" {
 					<-release

@@ -50,7 +50,7 @@ type Config struct {
 	Archive recording.Config
 	Node    *node.Node
 	RPC     *noderpc.RPC
-	BaseURL string
+	BaseURL func() string
 	// Publish adds an event to a room's log.
 	Publish func(room string, t events.Type, data any)
 	// Share is the default of recording.Options.Share.
@@ -68,7 +68,7 @@ type Service struct {
 
 	node           *node.Node
 	rpc            *noderpc.RPC
-	baseURL        string
+	baseURL        func() string
 	dir            string // of the archive
 	publish        func(room string, t events.Type, data any)
 	onSharedStart  func(room string)
@@ -106,7 +106,7 @@ func Open(cfg Config) (_ *Service, err error) {
 }
 
 // URL returns the API's URL for a recording.
-func (s *Service) URL(id string) string { return s.baseURL + "/v1/recordings/" + id }
+func (s *Service) URL(id string) string { return s.baseURL() + "/v1/recordings/" + id }
 
 // CompositeURL returns the API's URL for the composite of a recording.
 func (s *Service) CompositeURL(id string) string { return s.URL(id) + "/composite" }

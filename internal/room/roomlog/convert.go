@@ -43,7 +43,7 @@ func (l *Log) publishPublication(t events.Type, e sfu.Event) {
 	}
 	l.Publish(e.Room, t, events.Publication{
 		Publication: e.Publication, Session: e.Session, Identity: e.Identity, Name: e.Name,
-		WHEP: l.baseURL + "/whep/" + e.Room + "/" + e.Publication, Muted: events.Muted(e.Muted),
+		WHEP: l.baseURL() + "/whep/" + e.Room + "/" + e.Publication, Muted: events.Muted(e.Muted),
 	})
 }
 

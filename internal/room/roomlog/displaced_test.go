@@ -21,7 +21,7 @@ type ownedRoom struct {
 func newOwnedRoom(t *testing.T) ownedRoom {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
-	l := &Log{node: &node.Node{ID: "owner"}, log: log, Hub: events.NewHub(events.Config{Log: log})}
+	l := &Log{node: &node.Node{ID: "owner"}, baseURL: func() string { return "" }, log: log, Hub: events.NewHub(events.Config{Log: log})}
 	l.queue = newQueue(l, log)
 	l.sfu = sfu.NewRooms(sfu.Config{OnEvent: l.PublishRoomEvent}, log)
 	t.Cleanup(func() {

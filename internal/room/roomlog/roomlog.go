@@ -27,7 +27,7 @@ type Config struct {
 	Node    *node.Node
 	RPC     *noderpc.RPC
 	SFU     *sfu.Rooms
-	BaseURL string
+	BaseURL func() string
 	// Sink receives each event that enters a log on this node. It must not block.
 	Sink   func(events.Event)
 	Log    *slog.Logger
@@ -43,7 +43,7 @@ type Log struct {
 	node     *node.Node
 	rpc      *noderpc.RPC
 	sfu      *sfu.Rooms
-	baseURL  string
+	baseURL  func() string
 	log      *slog.Logger
 	queue    *queue
 	withheld withheldStarts

@@ -25,7 +25,7 @@ const (
 // InboxConfig configures an Inbox.
 type InboxConfig struct {
 	Registry *cluster.Node
-	BaseURL  string
+	BaseURL  func() string
 	// Send delivers a new notice to the streams that an identity has on this node. It must not block.
 	Send func(identity string, r Recording)
 	Log  *slog.Logger
@@ -105,7 +105,7 @@ func (x *Inbox) put(e cluster.Entry) {
 	}
 	n.size = len(e.Value) + identityOverhead*len(n.Identities)
 	if x.add(n) {
-		r := n.view(x.cfg.BaseURL, n.id)
+		r := n.view(x.cfg.BaseURL(), n.id)
 		for _, identity := range n.Identities {
 			x.cfg.Send(identity, r)
 		}
@@ -154,7 +154,7 @@ func (x *Inbox) List(identity, after string, limit int, isHidden func(room strin
 		if len(list) == limit {
 			break
 		}
-		if r := n.view(x.cfg.BaseURL, n.id); now.Before(n.expires) && r.Cursor() > after && !isHidden(n.Room) {
+		if r := n.view(x.cfg.BaseURL(), n.id); now.Before(n.expires) && r.Cursor() > after && !isHidden(n.Room) {
 			list = append(list, r)
 		}
 	}
@@ -164,7 +164,7 @@ func (x *Inbox) List(identity, after string, limit int, isHidden func(room strin
 // View describes a recording to a participant, whether or not it has a notice.
 func (x *Inbox) View(m *recording.Manifest) Recording {
 	n := noticeOf(m)
-	return n.view(x.cfg.BaseURL, m.ID)
+	return n.view(x.cfg.BaseURL(), m.ID)
 }
 
 // surplus returns the IDs of the notices that must go for the rest to be within the limits. Those

@@ -23,6 +23,7 @@ func newTestInbox(t *testing.T) *testInbox {
 	t.Helper()
 	x := &testInbox{t: t, Inbox: &Inbox{notices: map[string]*indexed{}, byIdentity: map[string][]*indexed{}}}
 	x.cfg.Send = func(string, Recording) { x.sent++ }
+	x.cfg.BaseURL = func() string { return "" }
 	return x
 }
 

@@ -14,7 +14,7 @@ const maxOwnCandidates = 16
 // Candidates returns the addresses at which peers can reach the media socket: the
 // advertised addresses if there are any, else the listen address if it is specific,
 // else the addresses of the network interfaces. Port 0 stands for the listen port.
-func Candidates(listen netip.AddrPort, advertise []netip.AddrPort) (list []netip.AddrPort, err error) {
+func Candidates(listen netip.AddrPort, advertise []netip.AddrPort) ([]netip.AddrPort, error) {
 	switch {
 	case len(advertise) > 0:
 	case !listen.Addr().IsUnspecified():
@@ -28,13 +28,18 @@ func Candidates(listen netip.AddrPort, advertise []netip.AddrPort) (list []netip
 			advertise = append(advertise, netip.AddrPortFrom(a, 0))
 		}
 	}
+	return WithPort(advertise, listen.Port()), nil
+}
+
+// WithPort returns the candidates for advertised addresses, in which port replaces 0.
+func WithPort(advertise []netip.AddrPort, port uint16) (list []netip.AddrPort) {
 	for _, a := range advertise {
-		candidate := netip.AddrPortFrom(a.Addr().Unmap(), cmp.Or(a.Port(), listen.Port()))
+		candidate := netip.AddrPortFrom(a.Addr().Unmap(), cmp.Or(a.Port(), port))
 		if len(list) < maxOwnCandidates && !slices.Contains(list, candidate) {
 			list = append(list, candidate)
 		}
 	}
-	return list, nil
+	return list
 }
 
 // InterfaceAddresses returns the addresses of the interfaces whose names pass accepts,

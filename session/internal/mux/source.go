@@ -1,6 +1,12 @@
 package mux
 
-import "net/netip"
+import (
+	"net"
+	"net/netip"
+	"syscall"
+
+	"github.com/sluicemedia/sluice/internal/base/errno"
+)
 
 // sources remembers which local address each peer sends to. A socket that is bound
 // to all addresses would otherwise send from the one that the routes select, and
@@ -36,13 +42,14 @@ func (m *Mux) Source(peer netip.AddrPort) netip.Addr {
 	return m.sources.ofPeer[peer]
 }
 
-// SelectSource records the local address of a bound peer's first check, and of any
-// that nominates. It reports whether the address changed.
+// SelectSource records the local address of a bound peer's first check, of any that
+// nominates, and of any after the machine has lost the recorded address: a router may forward
+// the same public address to the new one. It reports whether the address changed.
 func (m *Mux) SelectSource(peer netip.AddrPort, local netip.Addr, nominated bool) bool {
 	if !local.IsValid() {
 		return false
 	}
-	if current := m.Source(peer); current == local || current.IsValid() && !nominated {
+	if current := m.Source(peer); current == local || current.IsValid() && !nominated && !isLost(current) {
 		return false
 	}
 	m.mu.Lock()
@@ -52,6 +59,16 @@ func (m *Mux) SelectSource(peer netip.AddrPort, local netip.Addr, nominated bool
 	}
 	m.sources.ofPeer[peer] = local
 	return true
+}
+
+// isLost reports whether the machine no longer has an address. Binding is cheaper than listing the
+// interfaces, and also knows addresses that only a local route provides.
+func isLost(local netip.Addr) bool {
+	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(local, 0)))
+	if err == nil {
+		_ = c.Close() // nothing was sent
+	}
+	return errno.Is(err, syscall.EADDRNOTAVAIL)
 }
 
 // expectResponse remembers the authenticated check in r until sendResponse.

@@ -94,3 +94,19 @@ func TestSourceOfSharedSTUNPort(t *testing.T) {
 	}
 	r.wantFrom("response", "127.0.0.2")
 }
+
+// A router forwards the peer's checks to the machine's new address, and the peer has no reason to nominate again.
+func TestSourceLeavesALostAddress(t *testing.T) {
+	r := newSourceRig(t)
+	r.mux.Bind(r.peer, NewRoute(r.mux, nopObserver{}, &lastMedia{}))
+	for _, step := range []struct{ checked, want string }{
+		{"203.0.113.254", "203.0.113.254"}, // no machine has it
+		{"127.0.0.2", "127.0.0.2"},
+		{"127.0.0.3", "127.0.0.2"},
+	} {
+		r.mux.SelectSource(r.peer, netip.MustParseAddr(step.checked), false)
+		if got := r.mux.Source(r.peer); got.String() != step.want {
+			t.Errorf("after a check to %s: got the source %s, want %s", step.checked, got, step.want)
+		}
+	}
+}

@@ -43,7 +43,7 @@ func openViewers(tb testing.TB, n int) (*mux.Mux, []*Viewer) {
 			tb.Error(err)
 		}
 	})
-	g := NewViewerGroup(Config{Mux: m, Log: log}, plane)
+	g := NewViewerGroup(Config{Mux: m, Candidates: noCandidates, Log: log}, plane)
 	viewers := make([]*Viewer, n)
 	for i := range viewers {
 		o, err := negotiate.ParseOffer(fmt.Appendf(nil, playOffer, i))
@@ -177,3 +177,5 @@ func BenchmarkCheck(b *testing.B) {
 		}
 	})
 }
+
+func noCandidates() []netip.AddrPort { return nil }

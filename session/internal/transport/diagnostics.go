@@ -97,7 +97,7 @@ type attempt struct {
 }
 
 func (c *Config) attempt(peer Peer, ufrag string) attempt {
-	return attempt{peer: peer, ufrag: ufrag, candidates: c.Candidates, traces: c.Mux.Traces}
+	return attempt{peer: peer, ufrag: ufrag, candidates: c.Candidates(), traces: c.Mux.Traces}
 }
 
 // waitingCause returns why the session has not connected yet, or "" if it is too early

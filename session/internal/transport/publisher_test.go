@@ -26,7 +26,7 @@ func TestRouteDoesNotRetainPublisher(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := NewPublisherGroup(Config{Mux: m, Certificate: cert, Fingerprint: fingerprint, Log: log})
+	g, err := NewPublisherGroup(Config{Mux: m, Candidates: noCandidates, Certificate: cert, Fingerprint: fingerprint, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,10 @@ var ErrClosed = errors.New("session: transport is closed")
 // Config holds the settings that all transports of a node share.
 type Config struct {
 	Mux         *mux.Mux
-	Certificate tls.Certificate // from NewCertificate
-	Fingerprint string          // of Certificate
-	Candidates  []netip.AddrPort
-	TCP         bool // the candidates also accept ICE-TCP
+	Certificate tls.Certificate         // from NewCertificate
+	Fingerprint string                  // of Certificate
+	Candidates  func() []netip.AddrPort // returns the present ones
+	TCP         bool                    // the candidates also accept ICE-TCP
 	Log         *slog.Logger
 
 	ConnectTimeout time.Duration // from Open until DTLS completes
@@ -66,7 +66,7 @@ type Usage struct {
 func (c *Config) answerConfig(local negotiate.Credentials, peer Peer) negotiate.AnswerConfig {
 	return negotiate.AnswerConfig{
 		SessionID: newSDPSession(), UFrag: local.UFrag, Pwd: local.Pwd,
-		Fingerprint: c.Fingerprint, Candidates: c.Candidates, Near: peer.Near, TCP: c.TCP,
+		Fingerprint: c.Fingerprint, Candidates: c.Candidates(), Near: peer.Near, TCP: c.TCP,
 	}
 }
 
