@@ -95,7 +95,8 @@ func (a *audioSplitter) addAAC(data []byte, c *mpeg4audio.AudioSpecificConfig) {
 	a.add(data, samples, c.SampleRate, channels, config)
 }
 
-// readADTS parses the header itself, because mediacommon refuses one with a CRC.
+// readADTS parses the header itself, because mediacommon does not tell the size of a frame that
+// is incomplete or unsupported.
 func (a *audioSplitter) readADTS(b []byte) int {
 	if len(b) < 7 {
 		return 7

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
-
 	"github.com/sluicemedia/sluice/internal/bridge"
 )
 
@@ -43,7 +41,7 @@ type Demuxer struct {
 	listed          []stream // the audio and video of the program map, selected or not
 	dropped         bridge.Tracks
 
-	clock  mpegts.TimeDecoder // shared, so that both tracks wrap alike
+	clock  clock // shared, so that both tracks wrap alike
 	frames []bridge.Frame
 	err    error
 }

@@ -132,7 +132,7 @@ func (t *track) begin(h, payload []byte) {
 
 func (t *track) readTime(b []byte) time.Duration {
 	ticks := int64(b[0]>>1&7)<<30 | int64(binary.BigEndian.Uint16(b[1:])>>1)<<15 | int64(binary.BigEndian.Uint16(b[3:])>>1)
-	return time.Duration(t.demuxer.clock.Decode(ticks)) * (100 * time.Microsecond) / 9
+	return t.demuxer.clock.sinceFirst(ticks)
 }
 
 // flush passes the frames in t.data to the demuxer.
