@@ -70,8 +70,8 @@ func (c challenge) hash(parts ...string) string {
 	return fmt.Sprintf("%x", md5.Sum(b)) //nolint:gosec // see the import
 }
 
-// authorizer answers a challenge by Basic (RFC 7617) or Digest (RFC 7616), for which gortsplib
-// lacks qop and opaque. It is safe for concurrent use.
+// authorizer answers a challenge by Basic (RFC 7617) or Digest (RFC 7616). Unlike gortsplib, it
+// reads several challenges in one header, and names in any case. It is safe for concurrent use.
 type authorizer struct {
 	challenge
 	user   *url.Userinfo

@@ -142,6 +142,9 @@ var streams = map[string]struct{ input, want string }{
 	"fragments of AAC":        {setup(aacSection) + packet(0, 1, 0, "0010001001") + packet(0, 2, 0, "0010001002"), "AAC 0s 0102"},
 	"AAC with ADTS":           {setup(aacSection) + packet(0, 1, 0, "00100040fff16040011ffc07"), "AAC 0s 07"},
 	"ADTS without AU headers": {setup(aacSection) + packet(0, 1, 0, "fff16040011ffc07"), "AAC 0s 07"},
+	"ADTS with a checksum": {
+		setup(aacSection) + packet(0, 1, 0, "00100050fff06040015ffcabcd07") + packet(0, 2, 1024, "fff06040015ffcabcd08"), "AAC 0s 07,AAC 64ms 08",
+	},
 	"audio changes to another announced type": {
 		setup(strings.Replace(pcma, "AVP 96", "AVP 96 0", 1)) + packet(0, 1, 0, "01") +
 			strings.Repeat(interleave(0, &rtp.Packet{Version: 2, Payload: []byte{2}}), audioTypeRun),
@@ -198,7 +201,9 @@ func TestJoinedUnitsOfH265(t *testing.T) {
 		v := newVideo(encoding{video: true, name: "H265", rate: 90000}).(*video)
 		var units [][]byte
 		for i, payload := range payloads {
-			units, _ = v.split(rtp.Packet{SequenceNumber: uint16(i), Payload: []byte(payload)})
+			p := rtp.Packet{SequenceNumber: uint16(i), Payload: []byte(payload)}
+			units, _ = v.split(p)
+			v.previous = p.Header
 		}
 		if got, want := fmt.Sprintf("%x", units), "[40010c 420155]"; got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -3,7 +3,6 @@ package rtsp
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -29,8 +28,7 @@ const firstSeq = 1 << 16
 type video struct {
 	format    *bridge.Format
 	assembler *frames.Assembler
-	h264      rtph264.Decoder
-	h265      rtph265.Decoder
+	unit      []byte // the fragments of an unfinished NAL unit; the reader limits their size
 	previous  rtp.Header
 	seq       uint64 // last number given to the assembler
 	lastFrame uint32 // the timestamp of the last picture with a marker
@@ -151,17 +149,54 @@ func (v *video) split(p rtp.Packet) (payloads [][]byte, ok bool) {
 	if len(p.Payload) == 0 {
 		return [][]byte{p.Payload}, true
 	}
-	if p.Timestamp != v.previous.Timestamp {
-		v.h264, v.h265 = rtph264.Decoder{}, rtph265.Decoder{} // they do not limit the number of their fragments
+	if p.Timestamp != v.previous.Timestamp || p.SequenceNumber != v.previous.SequenceNumber+1 {
+		v.unit = nil
 	}
+	if header := v.fragmentedHeader(p.Payload); header != nil {
+		return v.join(header, p.Payload[len(header):])
+	}
+	v.unit = nil
+	// Each packet gets a new decoder, because one that has seen a unit discards the SEI of that picture.
 	p.Marker = true // the assembler finds the end of the frame
-	if v.format.Codec == frames.H265 {
-		if nalu.H265Type(p.Payload) < h265.NALUType_AggregationUnit { // the decoder splits only fragmented units
-			return slices.Collect(nalu.AnnexB(append([]byte(nalu.StartCode), p.Payload...))), true
-		}
-		payloads, err := v.h265.Decode(&p)
-		return payloads, err == nil || errors.Is(err, rtph265.ErrMorePacketsNeeded)
+	var err error
+	switch {
+	case v.format.Codec == frames.H264:
+		payloads, _, err = new(rtph264.Decoder).Decode2(&p)
+	case nalu.H265Type(p.Payload) < h265.NALUType_AggregationUnit: // the decoder would not split it
+		payloads = slices.Collect(nalu.AnnexB(append([]byte(nalu.StartCode), p.Payload...)))
+	default:
+		payloads, _, err = new(rtph265.Decoder).Decode2(&p)
 	}
-	payloads, err := v.h264.Decode(&p)
-	return payloads, err == nil || errors.Is(err, rtph264.ErrMorePacketsNeeded)
+	return payloads, err == nil
+}
+
+// fragmentedHeader returns the header of the NAL unit of which a payload is a fragment (RFC 6184
+// section 5.8, RFC 7798 section 4.4.3), or nil for another payload.
+func (v *video) fragmentedHeader(payload []byte) []byte {
+	switch {
+	case v.format.Codec == frames.H264 && len(payload) > 1 && nalu.H264Type(payload) == h264.NALUTypeFUA:
+		return []byte{payload[0]&0x60 | payload[1]&0x1f}
+	case v.format.Codec == frames.H265 && len(payload) > 2 && nalu.H265Type(payload) == h265.NALUType_FragmentationUnit:
+		return []byte{payload[0]&0x81 | payload[2]&0x3f<<1, payload[1]}
+	}
+	return nil
+}
+
+// join adds a fragment, which begins with its FU header, and returns the units that it completes.
+// Unlike gortsplib, it accepts a fragment without data, which RFC 6184 allows.
+func (v *video) join(header, fragment []byte) (units [][]byte, ok bool) {
+	const start, end = 0x80, 0x40
+	if fragment[0]&start != 0 {
+		v.unit = header
+	}
+	if v.unit == nil {
+		return nil, false
+	}
+	v.unit = append(v.unit, fragment[1:]...)
+	if fragment[0]&end == 0 {
+		return nil, true
+	}
+	units, err := nalu.Split(nalu.Append(nil, v.unit))
+	v.unit = nil
+	return units, err == nil
 }
