@@ -91,7 +91,7 @@ func call(ctx context.Context, conn net.Conn, o options) (*sender, error) {
 	if o.passphrase != "" {
 		request.HasKM, request.SRTKM = true, &packet.CIFKeyMaterialExtension{}
 		// The server may advertise a key length, in units of 8 bytes.
-		s.keys, err = crypto.New(max(o.keyLength, 8*int(min(max(response.EncryptionField, 2), 4))))
+		s.keys, err = crypto.NewWithMode(max(o.keyLength, 8*int(min(max(response.EncryptionField, 2), 4))), crypto.ModeCTR)
 		if err != nil {
 			return nil, err
 		}

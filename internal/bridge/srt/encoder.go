@@ -74,7 +74,7 @@ func (e *encoder) check() (code packet.HandshakeType, reason string) {
 		return rejectStatus + http.StatusTooManyRequests, "the address has tried too many passphrases"
 	case h.HasKM:
 		var err error
-		e.keys, err = crypto.New(int(h.SRTKM.KLen))
+		e.keys, err = crypto.NewWithMode(int(h.SRTKM.KLen), crypto.ModeCTR)
 		if err != nil || e.keys.UnmarshalKM(h.SRTKM, passphrase) != nil {
 			return rejectBadSecret, "the passphrase is wrong"
 		}

@@ -89,8 +89,7 @@ func isHandshake(p packet.Packet) bool {
 
 // parseHandshake returns the fields that precede an error even if it is not ok.
 func parseHandshake(p packet.Packet) (h packet.CIFHandshake, ok bool) {
-	// gosrt panics on an incomplete extension header.
-	ok = isHandshake(p) && p.Len()%4 == 0 && p.UnmarshalCIF(&h) == nil
+	ok = isHandshake(p) && p.UnmarshalCIF(&h) == nil
 	return h, ok
 }
 
