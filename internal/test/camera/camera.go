@@ -59,14 +59,14 @@ func Start(t testing.TB, l net.Listener, cfg Config) *Camera {
 	t.Helper()
 	c := &Camera{URL: "rtsp://" + l.Addr().String() + "/stream", cfg: cfg, ready: make(chan struct{})}
 	server := &gortsplib.Server{
-		Handler: handler{c}, RTSPAddress: l.Addr().String(), AuthMethods: []auth.VerifyMethod{auth.VerifyMethodDigestMD5},
+		Handler: handler{c}, RTSPAddress: l.Addr().String(), AuthMethods: []auth.Method{auth.MethodDigestMD5},
 		Listen: func(string, string) (net.Listener, error) { return l, nil },
 	}
 	if cfg.Burst > 0 {
 		server.WriteQueueSize = 1024
 	}
 	if cfg.Basic {
-		server.AuthMethods[0] = auth.VerifyMethodBasic
+		server.AuthMethods[0] = auth.MethodBasic
 	}
 	medias := []*description.Media{{Type: description.MediaTypeVideo, Formats: []format.Format{&format.H264{
 		PayloadTyp: 96, PacketizationMode: 1, SPS: []byte{0x67, 0x42, 0xe0, 0x1f, 0xda, 0x0a, 0x36, 0x40}, PPS: []byte{0x68, 0xce, 0x3c, 0x80},

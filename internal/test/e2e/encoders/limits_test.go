@@ -380,7 +380,7 @@ func (n *cappedNode) respondAsCamera(t *testing.T, room string, responses []stri
 func (n *cappedNode) exceedTimeouts(t *testing.T) {
 	t.Helper()
 	room, begun, caller := n.newRoom(t), time.Now(), n.dialSRT(t, n.newRoom(t))
-	defer time.AfterFunc(testwait.HangGuard, func() { caller.Close() }).Stop() // gosrt has no deadlines
+	_ = caller.SetReadDeadline(begun.Add(testwait.HangGuard))
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for name, wait := range map[string]func(){
