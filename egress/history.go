@@ -13,8 +13,8 @@ type segment struct {
 }
 
 // maxSegments limits the history kept for late packets and NACKs. A segment starts at a
-// new binding, a jump or a skipped padding packet.
-const maxSegments = 32
+// new binding, a jump or skipped padding, which can follow every frame.
+const maxSegments = 128
 
 // history maps incoming sequence numbers to outgoing packet indexes and back.
 type history struct {

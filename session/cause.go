@@ -34,7 +34,7 @@ const (
 	CauseNoAudio        Cause = "no-audio"         // another protocol announced audio, but only video arrives
 	CauseNoKeyframe     Cause = "no-keyframe"      // the video has no keyframe to start decoding from
 	CauseBFrames        Cause = "b-frames"         // video frames are sent out of display order
-	CauseHiddenFrames   Cause = "hidden-frames"    // hidden AV1 frames are sent in separate packets
+	CauseHiddenFrames   Cause = "hidden-frames"    // hidden AV1 frames have timestamps of their own
 	CauseAudioCodec     Cause = "audio-codec"      // the audio of another protocol cannot be converted
 	CauseProfile        Cause = "profile-differs"  // the H264 profile is not in the session's offer
 	CauseNotLive        Cause = "not-live"         // there is no publisher
@@ -200,8 +200,8 @@ var advice = []Advice{
 		"Ask the publisher to switch B-frames off, or the operator to check ffmpeg and the room's transcoding.", false,
 	},
 	{
-		CauseHiddenFrames, "The AV1 video has hidden frames in separate packets: Chromium-based browsers show only a few frames a second.",
-		"Use low-delay encoding (SVT-AV1 in OBS: svtav1-params=pred-struct=1:rc=2 in the encoder's FFmpeg options; libaom: lag-in-frames=0) and start again.",
+		CauseHiddenFrames, "The AV1 video has hidden frames with timestamps of their own: Chromium-based browsers show only a few frames a second.",
+		"Send whole temporal units, or use low-delay encoding (SVT-AV1: pred-struct=1:rc=2; libaom: lag-in-frames=0), and start again.",
 		"Ask the publisher to use low-delay encoding.", false,
 	},
 	{

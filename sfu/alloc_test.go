@@ -164,12 +164,15 @@ func TestStepsDoNotAllocate(t *testing.T) {
 		"extensions": func() { _, _, _ = nextExtension(h.profile, h.extension) },
 		"number":     func() { track.sequence.unwrap(h.sequence) },
 		"copy":       func() { track.copy(&h, 1<<16, now) },
-		"prepare":    func() { track.prepare(p, p.Seq) },
-		"counters":   func() { track.recv.arrived(p.Seq, len(p.Payload), false, true, now) },
-		"timing":     func() { track.time.arrived(p.Timestamp, now) },
-		"store":      func() { track.ring.store(p) },
-		"retrieve":   func() { track.Packet(p.Seq) },
-		"cache":      func() { track.cache.add(p) },
+		"prepare": func() {
+			c := track.scanner.Scan(p.Payload, p.Seq)
+			track.prepare(p, &c, p.Seq)
+		},
+		"counters": func() { track.recv.arrived(p.Seq, len(p.Payload), false, true, now) },
+		"timing":   func() { track.time.arrived(p.Timestamp, now) },
+		"store":    func() { track.ring.store(p) },
+		"retrieve": func() { track.Packet(p.Seq) },
+		"cache":    func() { track.cache.add(p) },
 		"forward": func() {
 			track.mu.Lock()
 			track.forward(p)

@@ -45,7 +45,9 @@ func wantColors(t *testing.T, packets []*egress.Packet, want string) {
 
 func TestColorEndsEveryLayer(t *testing.T) {
 	const begins, ends, layered, predicted = 0x08, 0x04, 0x20, 0x40
-	layer := func(flags, spatial byte) []byte { return []byte{flags | layered, spatial << 1, 0, 0x82, 0x49, 0x83, 0x42} }
+	layer := func(flags, spatial byte) []byte {
+		return []byte{flags | layered, spatial << 1, 0, 0x82, 0x49, 0x83, 0x42}
+	}
 	in := newStream(t, "VP9")
 	in.putColored(t, 0, false, layer(begins|ends, 0), "\x01\x0d\x06\x20")
 	in.putColored(t, 0, false, layer(begins|ends, 1), "")

@@ -73,7 +73,7 @@ const (
 type diagnostics struct {
 	keyframe        atomic.Int64 // arrival of the last keyframe in Unix nanoseconds; 0 if none
 	reordered       recurrence   // frames that are displayed before one sent earlier
-	hidden          recurrence   // AV1 frames that are not shown and end with their packet
+	hidden          recurrence   // AV1 pictures that end with a frame that is not shown
 	profileMismatch atomic.Bool  // the H264 profile is uncommon and was not announced
 
 	sps []byte // the last SPS parsed; read goroutine only
@@ -129,8 +129,6 @@ func (t *Track) checkFrameOrder(p *egress.Packet, c *bitstream.Content) {
 		t.h265Order.Lost()
 	}
 	switch {
-	case c.Hidden:
-		t.diagnostics.hidden.record(p.Arrived)
 	case t.codec == bitstream.H264 && t.order.observe(p.Payload, p.Timestamp),
 		t.codec == bitstream.H265 && t.h265Order.Reordered(p.Payload):
 		t.diagnostics.reordered.record(p.Arrived)

@@ -40,7 +40,7 @@ func TestE2EEncoders(t *testing.T) {
 		{"H265 temporal layers, 10 bits", "H265", x265 + ":temporal-layers=3 -pix_fmt yuv444p10le", 2, BFrames},
 		{"H265 CRA without B-frames", "H265", x265 + ":bframes=0:aud=1:hash=1", 2, ""},
 		{"VP9", "VP9", "libvpx-vp9 -deadline realtime -cpu-used 8", 2, ""},
-		{"AV1 random access", "AV1", svt, 2, HiddenFrames},
+		{"AV1 random access", "AV1", svt, 2, ""},
 		{"AV1 low delay", "AV1", svt + ":pred-struct=1:rc=2", 2, ""},
 		{"AV1 from libaom", "AV1", "libaom-av1 -cpu-used 8 -lag-in-frames 0", 2, ""},
 	} {

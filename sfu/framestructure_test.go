@@ -71,8 +71,10 @@ func TestAV1HiddenFrames(t *testing.T) {
 		unit [][]byte
 		want Trouble
 	}{
-		{"a packet for each frame", s.single(hidden, s.delta), "hidden-frames"},
-		{"fragments of each frame", s.fragmented(hidden, s.delta), "hidden-frames"},
+		{"a timestamp of its own", s.fragmented(hidden), "hidden-frames"},
+		{"and padding", s.single(hidden, s.filler), "hidden-frames"},
+		{"a packet for each frame", s.single(hidden, s.delta), ""},
+		{"fragments of each frame", s.fragmented(hidden, s.delta), ""},
 		{"aggregated", s.aggregate(hidden, s.delta), ""},
 		{"packets end inside frames", split, ""},
 		{"low delay", s.fragmented(s.delta), ""},

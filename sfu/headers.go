@@ -42,7 +42,7 @@ func (h *headerBuffer) has(seq uint64) bool {
 
 // hasPredecessor reports whether the packet before p has arrived.
 func (t *Track) hasPredecessor(p *egress.Packet) bool {
-	return p.Seq == t.newest+1 || t.ring.packet(p.Seq-1) != nil || t.headers.has(p.Seq-1)
+	return p.Seq == t.newest+1 || t.ring.packet(p.Seq-1) != nil || t.isHeld(p.Seq-1)
 }
 
 // hold buffers p and returns true if p must wait for its frame's picture data. It fixes
@@ -92,7 +92,7 @@ func (t *Track) attachHeaders(p *egress.Packet, n int) {
 
 // repairLate is attachHeaders for a packet that arrives after its successor.
 func (t *Track) repairLate(p *egress.Packet) {
-	previous, next := t.ring.packet(p.Seq-1), t.ring.packet(p.Seq+1)
+	previous, next := t.passed(p.Seq-1), t.passed(p.Seq+1)
 	trailing := previous != nil && previous.Timestamp == p.Timestamp && !previous.Marker
 	switch {
 	case next != nil && next.Timestamp == p.Timestamp, t.hasKey && p.Timestamp == t.keyTime && p.Seq < t.keySeq:
@@ -112,7 +112,7 @@ func (t *Track) release(seq uint64) {
 		return
 	}
 	for _, e := range t.headers.held[:n] {
-		t.forward(e.Packet)
+		t.pass(e.Packet, nil)
 	}
 	t.headers.held = slices.Delete(t.headers.held, 0, n)
 }

@@ -1,6 +1,7 @@
 package sfu
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"strings"
@@ -16,6 +17,14 @@ func TestMarkersOfPacketsWithoutPictureData(t *testing.T) {
 		payloads := map[byte][]byte{
 			's': s.aggregate(s.sets...)[0], 'e': s.single(s.sei)[0], 'f': s.single(s.filler)[0],
 			'k': s.single(s.key)[0], 'd': s.single(s.delta)[0],
+		}
+		joined := map[string]string{ // AV1 packets wait for their neighbors, and lose padding
+			"late":                                "1@1M 2@2 3@2M 4@4 5@4M",
+			"own picture is late":                 "1@1M 2@2 3@2M 4@3M",
+			"filler or SEI ends the frame":        "1@1M 2@1- 3@2 4@2M",
+			"late filler ends the frame":          "1@1 2@1M 3@2M",
+			"filler ends a late frame":            "1@1M 2@2 3@2M 4@2-",
+			"late picture between SEI and filler": "1@1M 5@3M 2@2 3@2 4@2M",
 		}
 		for _, tt := range []struct{ name, in, want string }{
 			{"on every packet", "s1@1M e2@1M k3@1M e4@2M d5@2M", "1@1K 2@1 3@1M 4@2 5@2M"},
@@ -43,8 +52,12 @@ func TestMarkersOfPacketsWithoutPictureData(t *testing.T) {
 				}
 				in.put(seq, timestamp, strings.HasSuffix(word, "M"), payloads[word[0]])
 			}
-			if got := outline(in.live.packets()); got != tt.want {
-				t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
+			want := tt.want
+			if s.codec == "AV1" {
+				want = cmp.Or(joined[tt.name], want)
+			}
+			if got := outline(in.live.packets()); got != want {
+				t.Errorf("%s: got %s, want %s", tt.name, got, want)
 			}
 		}
 	})
@@ -86,7 +99,7 @@ func TestHeadersDoNotAllocate(t *testing.T) {
 }
 
 // FuzzFrames sends headers and pictures in any order, with any markers and timestamps. Each
-// packet must reach the viewer once, and the cache must begin with a keyframe.
+// packet must reach the viewer once or wait for a missing neighbor, and the cache must begin with a keyframe.
 func FuzzFrames(f *testing.F) {
 	f.Add(uint8(0), []byte("\x01\x00\x02\x01\x03\x82\x05\x94\x04\x93"))
 	f.Add(uint8(2), []byte("\x02\x05\x01\x00\x03\x86\x04\x97"))
@@ -108,7 +121,7 @@ func FuzzFrames(f *testing.F) {
 			}
 			seen[p.Seq] = true
 		}
-		if len(seen) <= len(sent) {
+		if len(seen)+len(in.joiner.held) <= len(sent) {
 			t.Fatalf("got %s, want %d packets or more", outline(in.live.packets()), len(sent)+1)
 		}
 		cached := in.joined()

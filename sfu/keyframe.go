@@ -11,21 +11,20 @@ import (
 // prepare inspects a video packet before it is forwarded. key reports that a keyframe
 // has started. If ready is false, the packet is held until its frame's picture data
 // arrives. Every method in this file requires the track's lock.
-func (t *Track) prepare(p *egress.Packet, wire uint64) (key, ready bool) {
-	c := t.scanner.Scan(p.Payload, wire)
+func (t *Track) prepare(p *egress.Packet, c *bitstream.Content, wire uint64) (key, ready bool) {
 	t.params.observe(&c.NALs, p.Timestamp)
 	t.readFrameSize(&c.NALs, p.Payload)
-	t.checkFrameOrder(p, &c)
-	if t.hold(p, &c) {
+	t.checkFrameOrder(p, c)
+	if t.hold(p, c) {
 		return false, false
 	}
-	if !t.startsKeyframe(p, &c) {
-		if t.isRecoveryPoint(p, &c) {
+	if !t.startsKeyframe(p, c) {
+		if t.isRecoveryPoint(p, c) {
 			cmp.Or(t.firstHeld(p), p).Key = true
 		}
 		return false, true
 	}
-	t.markKeyframe(p, &c, wire)
+	t.markKeyframe(p, c, wire)
 	return true, true
 }
 

@@ -126,6 +126,7 @@ type Track struct {
 	inserted        seqMapper
 	scanner         bitstream.Scanner
 	headers         headerBuffer
+	joiner          joiner
 	params          parameterSets // changed under the track's lock, for ParameterSets
 	order           reorderDetector
 	h265Order       bitstream.H265Order
@@ -137,7 +138,7 @@ type Track struct {
 	diagnostics diagnostics
 
 	mu           sync.Mutex // guards the fields below; held during fan-out
-	newest       uint64     // highest Seq forwarded
+	newest       uint64     // see advance
 	firstSeq     uint64     // see First
 	lastMutedSeq uint64     // highest Seq received before the last mute ended
 	lastMute     muteEnd    // changed under the room's lock too
@@ -268,7 +269,7 @@ func (t *Track) receive(b []byte, now time.Time) {
 // packet, arrived is its arrival time at the publisher's node.
 func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 	seq := t.inserted.translate(wire)
-	if !t.ring.canStore(seq) || t.headers.has(seq) {
+	if !t.ring.canStore(seq) || t.isHeld(seq) {
 		t.recv.countDuplicate()
 		return
 	}
@@ -294,13 +295,15 @@ func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 	}
 	t.addRedundancy(p, h.redundant)
 	size, key, ready := len(p.Payload), false, true
+	var content bitstream.Content
 	if t.kind == video {
-		key, ready = t.prepare(p, wire)
+		content = t.scanner.Scan(p.Payload, wire)
+		key, ready = t.prepare(p, &content, wire)
 	}
 	urgent := t.recv.arrived(wire, size, key, ready && len(p.Payload) > 0 && p.Marker, now)
 	if ready {
 		t.release(p.Seq)
-		t.forward(p)
+		key = t.pass(p, &content) || key
 	}
 	t.expire(now)
 	t.charge()
@@ -357,6 +360,15 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 	return p
 }
 
+// advance records that the packet seq has been forwarded or given to the joiner.
+func (t *Track) advance(seq uint64) {
+	t.ring.skip(t.newest, seq)
+	t.newest = max(t.newest, seq)
+}
+
+// isHeld reports whether the packet seq has arrived and waits for another.
+func (t *Track) isHeld(seq uint64) bool { return t.headers.has(seq) || t.joiner.find(seq) != nil }
+
 // forward stores a packet and writes it to the viewers. The track's lock must be held.
 func (t *Track) forward(p *egress.Packet) {
 	var at layerPosition
@@ -364,9 +376,8 @@ func (t *Track) forward(p *egress.Packet) {
 		at = parseLayerPosition(t.codec, p.Payload)
 		t.stateColor(p, at.end)
 	}
-	t.ring.skip(t.newest, p.Seq)
+	t.advance(p.Seq)
 	t.ring.store(p)
-	t.newest = max(t.newest, p.Seq)
 	if t.predatesUnmute(p.Timestamp, p.Arrived) {
 		t.lastMutedSeq = t.newest
 	}
@@ -410,6 +421,7 @@ func (t *Track) restart() {
 	t.mu.Lock()
 	t.hasKey = false
 	t.headers = headerBuffer{}
+	t.joiner = joiner{}
 	t.cache.reset()
 	for i := range t.targets {
 		t.targets[i].out.Bind(t, t.targets[i].format, nil)

@@ -27,9 +27,7 @@ func (s *Scanner) scanAV1(c *Content, b []byte) {
 		}
 		c.Part = max(c.Part, s.part)
 	}
-	if !unfinished {
-		c.Hidden, s.hidden = s.hidden, false
-	}
+	c.Hidden = s.hidden && !unfinished
 }
 
 // obu reads an OBU from its first byte. With more, the next packet continues it.

@@ -22,7 +22,7 @@ type Content struct {
 	Continues bool
 	// Recovery is set if an H264 SEI NAL unit in the packet begins with a recovery point.
 	Recovery bool
-	// Hidden is set if the packet ends exactly where an AV1 frame ends that is not shown.
+	// Hidden is set if the packet ends between AV1 OBUs, and the last frame is not shown.
 	Hidden bool
 }
 
@@ -57,6 +57,9 @@ func (s *Scanner) Scan(payload []byte, seq uint64) (c Content) {
 	s.scan(&c, payload)
 	return c
 }
+
+// IsOpaque reports whether the stream's last AV1 sequence header was invalid, as in an encrypted stream.
+func (s *Scanner) IsOpaque() bool { return s.opaque }
 
 func (s *Scanner) scan(c *Content, b []byte) {
 	switch {
