@@ -1,24 +1,16 @@
 package bitstream
 
+// extendedAspect is the aspect_ratio_idc that a width and a height follow.
+const extendedAspect = 255
+
 // PixelAspect returns the sample aspect ratio in a sequence parameter set of H264 or H265: the
 // relative width and height of a pixel. It returns the zero Size if the set states none.
 func PixelAspect(c Codec, sps []byte) Size {
-	r := bitReader{b: unescape(make([]byte, 0, len(sps)), sps)}
-	ok := false
-	switch {
-	case c == H264 && len(sps) >= 4:
-		r.skip(32)
-		_, ok = r.h264SPS(sps[1], sps[2])
-	case c == H265:
-		var s H265SPS
-		s, _, ok = r.h265SPS()
-		ok = ok && r.skipToH265VUI(s.SubLayers)
-	}
+	r, ok := findVUI(c, sps)
 	if hasVUI, hasAspect := r.flag(), r.flag(); !ok || !hasVUI || !hasAspect {
 		return Size{}
 	}
 	// Table E-1, which is the same in both standards.
-	const extended = 255
 	known := [...]Size{
 		{},
 		{1, 1},
@@ -39,7 +31,7 @@ func PixelAspect(c Codec, sps []byte) Size {
 		{2, 1},
 	}
 	var aspect Size
-	if idc := int(r.read(8)); idc == extended {
+	if idc := int(r.read(8)); idc == extendedAspect {
 		aspect = Size{int(r.read(16)), int(r.read(16))}
 	} else if idc < len(known) {
 		aspect = known[idc]
@@ -48,6 +40,21 @@ func PixelAspect(c Codec, sps []byte) Size {
 		return Size{}
 	}
 	return aspect
+}
+
+// findVUI returns a reader of an unescaped sequence parameter set, at vui_parameters_present_flag.
+func findVUI(c Codec, sps []byte) (r bitReader, ok bool) {
+	r.b = unescape(make([]byte, 0, len(sps)), sps)
+	switch {
+	case c == H264 && len(sps) >= 4:
+		r.skip(32)
+		_, ok = r.h264SPS(sps[1], sps[2])
+	case c == H265:
+		var s H265SPS
+		s, _, ok = r.h265SPS()
+		ok = ok && r.skipToH265VUI(s.SubLayers)
+	}
+	return r, ok
 }
 
 // skipToH265VUI skips the fields between the bit depths and vui_parameters_present_flag (H.265
