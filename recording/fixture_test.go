@@ -224,7 +224,7 @@ func (b *fixture) publish(publication, identity string, nodes []*node, senders .
 		if w.onRequest != nil {
 			w.cfg.Codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
 		}
-		w.cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation}
+		w.cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation, recordingtest.ColorID: egress.ExtensionColorSpace}
 		sending.Go(func() {
 			s.Run(b.Context(), b.epoch, w)
 			time.Sleep(ms)

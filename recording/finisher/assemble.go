@@ -118,6 +118,7 @@ func (a *assembly) addTrack(segments []*segment, lost int64) {
 	}
 	info.Epochs = info.Epochs[:min(len(info.Epochs), maxListed)]
 	desc.Width, desc.Height, desc.Rotation = info.Width, info.Height, dominantRotation(segments)
+	setDominantColor(&desc, segments)
 	before := len(a.movie.Samples)
 	a.addSamples(segments, &desc)
 	if info.WrongClock != 0 {
@@ -153,19 +154,23 @@ func (a *assembly) addSamples(segments []*segment, desc *frames.Track) {
 }
 
 // epochs returns an Epoch for the start of a segment and one for each change of frame
-// size or pixel aspect.
+// size, pixel aspect or color.
 func (a *assembly) epochs(s *segment) []Epoch {
 	list := []Epoch{{
 		At: milliseconds(s.first() - a.begin), Node: s.head.Node, Session: s.head.Session, SSRC: s.SSRC, RID: s.RID,
-		Width: s.Track.Width, Height: s.Track.Height,
+		Width: s.Track.Width, Height: s.Track.Height, Color: epochColor(s.Track, s.Track.OuterColor()),
 	}}
 	for _, size := range s.Sizes {
-		switch e := list[len(list)-1]; {
+		last := &list[len(list)-1]
+		next := *last
+		next.Width, next.Height, next.PixelAspect = size.Width, size.Height, size.PixelAspect
+		next.Color = epochColor(s.Track, size.Color)
+		switch {
 		case size.From <= s.from:
-			list[0].Width, list[0].Height, list[0].PixelAspect = size.Width, size.Height, size.PixelAspect
-		case size.From < s.to && (size.Width != e.Width || size.Height != e.Height || size.PixelAspect != e.PixelAspect):
-			e.At, e.Width, e.Height, e.PixelAspect = milliseconds(s.samples[size.From].Time-a.begin), size.Width, size.Height, size.PixelAspect
-			list = append(list, e)
+			*last = next
+		case size.From < s.to && next != *last:
+			next.At = milliseconds(s.samples[size.From].Time - a.begin)
+			list = append(list, next)
 		}
 	}
 	return list

@@ -53,6 +53,7 @@ func (a *assembly) findConfigs(ctx context.Context) error {
 			return fmt.Errorf("finisher: read frame %d: %w", i, err)
 		}
 		if t := describer.Describe(frames.Frame{Key: s.Key, Data: data}, size.Width, size.Height); t != nil {
+			t.SetOuterColor(video.OuterColor()) // Chromium applies that of the last entry to all frames
 			id := identity{t.Width, t.Height, string(t.Config)}
 			if known[id] == nil && (len(known) == maxConfigs-1 || configBytes > maxConfigBytes) { // one is left for the track's own
 				return nil

@@ -2,6 +2,7 @@ package finisher
 
 import (
 	"github.com/sluicemedia/sluice/recording/spool"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // Part describes one finished file. Times are in milliseconds from the start of the
@@ -69,7 +70,7 @@ type Turn struct {
 	Rotation int   `json:"rotation"` // clockwise, in degrees
 }
 
-// Epoch marks where a track changes its node, publisher, RTP stream, frame size or pixel aspect.
+// Epoch marks where a track changes its node, publisher, RTP stream, frame size, pixel aspect or color.
 type Epoch struct {
 	At      int64  `json:"at_ms"`
 	Node    string `json:"node"`
@@ -80,6 +81,8 @@ type Epoch struct {
 	Height  int    `json:"height,omitempty"`
 	// PixelAspect is the width of a pixel relative to its height, or 0 if it is square.
 	PixelAspect float64 `json:"pixel_aspect,omitempty"`
+	// Color is that of VP8, whose frames cannot state it, if the publisher did.
+	Color bitstream.Color `json:"color,omitzero"`
 }
 
 // Gap is an interval in which a track has no frames.

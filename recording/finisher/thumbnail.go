@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/recording/spool"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 const (
@@ -67,7 +68,7 @@ func renderThumbnail(ctx context.Context, tool *ffmpeg.Tool, dir string, p *Part
 func thumbnailArgs(dir string, p *Part) []string {
 	video := &p.Tracks[0]
 	at := min(p.Duration/3, 10_000) // the first frames of a camera are often dark
-	// The file states one rotation and pixel aspect, but the manifest has those of each frame.
+	// The file states one rotation, pixel aspect and color, but the manifest has those of each frame.
 	rotation, aspect, changed := video.Rotation, 0.0, int64(0)
 	for i, t := range video.Turns {
 		if i == 0 {
@@ -76,11 +77,12 @@ func thumbnailArgs(dir string, p *Part) []string {
 			rotation, changed = t.Rotation, t.At
 		}
 	}
+	var color bitstream.Color
 	for i, e := range video.Epochs {
 		if i == 0 {
-			aspect = e.PixelAspect
-		} else if e.At <= at && e.PixelAspect != aspect {
-			aspect, changed = e.PixelAspect, max(changed, e.At)
+			aspect, color = e.PixelAspect, e.Color
+		} else if e.At <= at && (e.PixelAspect != aspect || e.Color != color) {
+			aspect, color, changed = e.PixelAspect, e.Color, max(changed, e.At)
 		}
 	}
 	seek := "-noaccurate_seek"
@@ -95,7 +97,7 @@ func thumbnailArgs(dir string, p *Part) []string {
 	return []string{
 		"-nostdin", "-v", "error", "-threads", "1", "-noautorotate",
 		seek, "-ss", fmt.Sprintf("%dms", at), "-i", "file:" + filepath.Join(dir, p.File), "-frames:v", "1",
-		"-vf", "setpts=PTS-STARTPTS,sidedata=delete," + scale + ",setsar=1," + ffmpeg.Rotate(rotation),
+		"-vf", "setpts=PTS-STARTPTS,sidedata=delete," + ffmpeg.SetColor(color.Codes()) + "," + scale + ffmpeg.ToJPEG + ",setsar=1," + ffmpeg.Rotate(rotation),
 		"-pix_fmt", "yuvj420p", "-q:v", "4", "-f", "mjpeg", ffmpeg.OutputURL(0),
 	}
 }

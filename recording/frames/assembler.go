@@ -1,10 +1,12 @@
 package frames
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // Assembler reassembles the RTP packets of one track into frames. It is not safe for
@@ -49,6 +51,9 @@ type Assembler struct {
 	track   *Track
 
 	rotation int // as the publisher last stated it, in degrees
+
+	color    bitstream.Color // as the publisher last stated it
+	keyColor bitstream.Color // at the last keyframe, which is where stored video can change it
 }
 
 // New returns an Assembler, or ErrCodec if the codec cannot be recorded.
@@ -112,11 +117,11 @@ func (a *Assembler) Next(now time.Time) (u Unit, ok bool) {
 }
 
 // NeedKeyframe reports whether no frame can be returned until a keyframe arrives, as at
-// the start of video and after a loss. The caller should then request one, and repeat
-// the request if necessary.
+// the start of video and after a loss, or a change of color waits for one. The caller
+// should then request one, and repeat the request if necessary.
 func (a *Assembler) NeedKeyframe() bool {
 	coming := len(a.queue.packets) > 0 && a.queue.packets[0].Key && !a.falseKeyframe
-	return (a.awaitsKeyframe || a.video && a.gap) && !coming
+	return (a.awaitsKeyframe || a.video && a.gap || a.color != a.keyColor) && !coming
 }
 
 // step processes the head of the queue. It returns false if it has to wait for more
@@ -168,6 +173,10 @@ func (a *Assembler) takeFrame(complete bool) {
 	}
 	j := a.format.join(packets)
 	a.rotation = rotationOf(packets, a.rotation)
+	if j.track != nil {
+		a.color = bitstream.Color{}
+	}
+	a.color = colorOf(packets, a.color)
 	a.consume(len(packets))
 	a.extendTimestamp(front.Timestamp)
 	key := j.ok && j.track != nil
@@ -213,9 +222,24 @@ func (a *Assembler) emit(j joinResult, arrived time.Time) {
 	u.First, u.Last, u.Arrived = a.first, a.next-1, arrived
 	u.Rotation = a.rotation
 	if j.track != nil {
-		a.describe(*j.track)
+		a.keyColor = a.color
+		a.describe(a.recolorKeyframe(*j.track))
+	} else { // it may repeat the headers
+		u.Data, _ = Recolor(a.track.Codec, u.Data, a.keyColor)
 	}
 	a.awaitsKeyframe, a.lost = false, false
+}
+
+// recolorKeyframe applies the stated color to the pending keyframe, and returns t with that color.
+func (a *Assembler) recolorKeyframe(t Track) Track {
+	u := &a.pending
+	var changed bool
+	u.Data, changed = Recolor(t.Codec, u.Data, a.keyColor)
+	if changed {
+		t = *cmp.Or(NewDescriber(t.Codec).Describe(u.Frame, t.Width, t.Height), &t)
+	}
+	t.SetOuterColor(a.keyColor)
+	return t
 }
 
 // describe attaches t to the pending unit if it differs from the previous description.

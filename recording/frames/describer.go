@@ -116,7 +116,7 @@ func nalUnits(data []byte) iter.Seq2[int, []byte] {
 func describeTemporalUnit(data []byte) *Track {
 	var u temporalUnit
 	for u.sequence == nil && len(data) > 1 {
-		_, rest, ok := cutSized(data[1+bits(data[0]&obuExtended != 0):])
+		_, _, rest, ok := cutOBU(data)
 		if !ok || !u.addOBU(data[:len(data)-len(rest)]) {
 			return nil
 		}

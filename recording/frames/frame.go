@@ -29,7 +29,7 @@ type Track struct {
 	Channels      int    // 0 for video
 	// Config is the codec's configuration record, which is the body of an MP4 box: avcC
 	// (ISO/IEC 14496-15), hvcC, av1C, vpcC or dOps. For AAC it is the AudioSpecificConfig.
-	// VP8, G.711 and G.722 have none.
+	// G.711 and G.722 have none, and VP8 has a vpcC only if its color is known.
 	Config []byte
 	// Rotation is how far a player must turn the video clockwise: 0, 90, 180 or 270
 	// degrees. Only finished files have it; see Unit.Rotation.

@@ -98,13 +98,12 @@ func appendIndex(b []byte, sizes []int) []byte {
 
 // vp9Record builds the VPCodecConfigurationRecord (VP Codec ISO Media File Format Binding).
 func vp9Record(k bitstream.VP9Keyframe, size bitstream.Size) []byte {
-	const unspecified = 2 // ITU-T H.273; VP9 signals neither primaries nor transfer
-	matrix := [8]byte{unspecified, 5, 1, 6, 7, 9, unspecified, 0}[k.ColorSpace]
+	c := k.Color()
 	chroma := byte(3) // 4:4:4
 	if k.SubsamplingX {
 		chroma = 2 - bits(k.SubsamplingY) // 4:2:2 or 4:2:0
 	}
-	return []byte{k.Profile, vp9Level(size), k.BitDepth<<4 | chroma<<1 | bits(k.FullRange), unspecified, unspecified, matrix, 0, 0}
+	return []byte{k.Profile, vp9Level(size), k.BitDepth<<4 | chroma<<1 | bits(k.FullRange), c.Primaries, c.Transfer, c.Matrix, 0, 0}
 }
 
 // vp9Level returns the lowest level that allows a picture size (annex A). The bitstream

@@ -56,6 +56,12 @@ const (
 	idChannels          = 0x9F
 	idBitDepth          = 0x6264
 
+	idColor     = 0x55B0
+	idMatrix    = 0x55B1
+	idRange     = 0x55B9
+	idTransfer  = 0x55BA
+	idPrimaries = 0x55BB
+
 	idProjection         = 0x7670
 	idProjectionPoseRoll = 0x7675
 

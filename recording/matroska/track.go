@@ -121,6 +121,15 @@ func appendVideo(b []byte, t frames.Track) []byte {
 		b = appendUint(b, idDisplayHeight, uint64(t.Height*height), 4)
 		b = appendUint(b, idDisplayUnit, aspectRatio, 1)
 	}
+	if c := t.OuterColor(); c.Range != 0 {
+		var color int
+		b, color = beginElement(b, idColor)
+		b = appendUint(b, idMatrix, uint64(c.Matrix), 1)
+		b = appendUint(b, idRange, uint64(c.Range), 1)
+		b = appendUint(b, idTransfer, uint64(c.Transfer), 1)
+		b = appendUint(b, idPrimaries, uint64(c.Primaries), 1)
+		endElement(b, color)
+	}
 	if t.Rotation != 0 {
 		var projection int
 		b, projection = beginElement(b, idProjection)

@@ -15,6 +15,8 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/rtp/codecs"
 	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // Clip is one second of media that is sent in a loop. Video has 30 frames, of which the
@@ -22,6 +24,7 @@ import (
 type Clip struct {
 	Codec  webrtc.RTPCodecCapability
 	Frames [][]byte
+	Color  bitstream.Color // if it is not zero, a Sender states it with the keyframe
 }
 
 // Picture is the size and the bit rate of video.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/pion/rtp"
+
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // Sink receives the packets and sender reports of a Sender.
@@ -40,10 +42,11 @@ type Sender struct {
 
 // Frame is a frame that a Sender is about to send.
 type Frame struct {
-	N      int    // index in the clip
-	Data   []byte // nil skips the frame
-	Offset uint32 // added to its timestamp, and to that of its report
-	Skip   uint16 // number of sequence numbers to skip before the frame
+	N      int             // index in the clip
+	Data   []byte          // nil skips the frame
+	Offset uint32          // added to its timestamp, and to that of its report
+	Skip   uint16          // number of sequence numbers to skip before the frame
+	Color  bitstream.Color // for the color-space extension; zero sends none
 	// Network may lose, repeat and reorder its packets.
 	Network func([]*rtp.Packet) []*rtp.Packet
 }
@@ -66,6 +69,9 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 			return
 		}
 		f := Frame{N: int(n % perSecond), Data: s.Clip.Frames[n%perSecond]}
+		if f.N == 0 {
+			f.Color = s.Clip.Color
+		}
 		if s.Edit != nil {
 			s.Edit(at, &f)
 		}
@@ -79,6 +85,9 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 					Payload: b,
 					Version: 2, PayloadType: 96, SequenceNumber: sequence, Timestamp: stamp(at) + f.Offset, Marker: i == len(payloads)-1,
 				})
+			}
+			if f.Color != (bitstream.Color{}) {
+				_ = packets[len(packets)-1].SetExtension(ColorID, f.Color.Append(nil)) // the ID and size are valid
 			}
 			if f.Network != nil {
 				packets = f.Network(packets)

@@ -31,7 +31,7 @@ func (c *cursor) note() runNote {
 			n.Turns = append(n.Turns, Turn{i, u.Rotation})
 		}
 		if u.Track != nil && c.Kind == Video {
-			size := Resize{From: i, Width: u.Track.Width, Height: u.Track.Height}
+			size := Resize{From: i, Width: u.Track.Width, Height: u.Track.Height, Color: u.Track.OuterColor()}
 			if width, height := u.Track.PixelAspect(); width != height {
 				size.PixelAspect = float64(width) / float64(height)
 			}

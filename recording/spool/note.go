@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // Track kinds.
@@ -80,13 +81,15 @@ type Hole struct {
 	Frames  int            `json:"frames,omitempty"`  // frames that arrived and were dropped
 }
 
-// Resize gives the video size from one frame onwards.
+// Resize gives the video size and color from one frame onwards.
 type Resize struct {
 	From   int `json:"from"` // index of the frame
 	Width  int `json:"width"`
 	Height int `json:"height"`
 	// PixelAspect is the width of a pixel relative to its height, or 0 if it is square. Older files lack it.
 	PixelAspect float64 `json:"pixel_aspect,omitempty"`
+	// Color is the frames.Track.OuterColor. Older files lack it.
+	Color bitstream.Color `json:"color,omitzero"`
 }
 
 // Turn gives the rotation of video from one frame onwards.
