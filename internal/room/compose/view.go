@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/recording/finisher"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // halfFrame is added to the time of an output frame, so that it shows the nearest frame of a part.
@@ -20,11 +21,12 @@ const halfFrame = 500 / frameRate
 const cutToMillis = "settb=1/90000,setpts=90*trunc(PTS/90)"
 
 // view is how a frame is displayed. A file has one view, but its publisher may turn a phone or
-// change the shape of its pixels at any frame, and the manifest says when.
+// change the shape or the color of its pixels at any frame, and the manifest says when.
 type view struct {
 	rotation int // clockwise, in degrees
 	// aspect is the width of a pixel relative to its height. Zero leaves it to the file.
 	aspect float64
+	color  bitstream.Color // see finisher.Epoch
 }
 
 // views holds the view of each frame of a slot. So a slot with a change is a scene of its own, and
@@ -38,8 +40,13 @@ func (s *source) viewsAt(slot int) (all views) {
 		if turns := s.video.Turns; len(turns) > 0 {
 			all[n].rotation = latest(turns, func(t finisher.Turn) bool { return t.At > at }).Rotation
 		}
+		if len(s.video.Epochs) == 0 {
+			continue
+		}
+		epoch := latest(s.video.Epochs, func(e finisher.Epoch) bool { return e.At > at })
+		all[n].color = epoch.Color
 		if s.hasAspects {
-			all[n].aspect = cmp.Or(latest(s.video.Epochs, func(e finisher.Epoch) bool { return e.At > at }).PixelAspect, 1)
+			all[n].aspect = cmp.Or(epoch.PixelAspect, 1)
 		}
 	}
 	return all
@@ -70,7 +77,8 @@ func drawTile(graph *strings.Builder, n int, t *tile) {
 		if i == len(distinct)-1 {
 			above = fmt.Sprintf("[b%d]", n+1)
 		}
-		fmt.Fprintf(graph, ";[t%d_%d]%s,%s[v%[1]d_%[2]d];", n, i, fit(unrotated(t.cell.Size(), v.rotation), v.aspect), ffmpeg.Rotate(v.rotation))
+		fmt.Fprintf(graph, ";[t%d_%d]%s,%s,%s[v%[1]d_%[2]d];",
+			n, i, ffmpeg.SetColor(v.color.Codes()), fit(unrotated(t.cell.Size(), v.rotation), v.aspect), ffmpeg.Rotate(v.rotation))
 		// In other frames it lies beside the canvas. The option enable acts a frame early in ffmpeg 5.1.
 		fmt.Fprintf(graph, "%s[v%d_%d]overlay='if(bitand(%d,pow(2,mod(round(t*%d),%d))),%d,W)':%d%s",
 			below, n, i, frames[i], frameRate, framesPerSlot, t.cell.Min.X, t.cell.Min.Y, above)
@@ -94,6 +102,6 @@ func fit(size image.Point, aspect float64) string {
 	if aspect > 0 {
 		shape = "(iw*" + strconv.FormatFloat(aspect, 'f', 6, 64) + "/ih)"
 	}
-	return fmt.Sprintf("scale='clip(2*round(%[2]d*%[3]s/2),2,%[1]d)':'clip(2*round(%[1]d/%[3]s/2),2,%[2]d)':eval=frame:out_range=tv:out_color_matrix=bt601,"+
-		"format=yuv420p,pad=%[1]d:%[2]d:-1:-1:%[4]s:eval=frame,setsar=1", size.X, size.Y, shape, hex(backgroundColor))
+	return fmt.Sprintf("scale='clip(2*round(%[2]d*%[3]s/2),2,%[1]d)':'clip(2*round(%[1]d/%[3]s/2),2,%[2]d)':eval=frame%[5]s,"+
+		"pad=%[1]d:%[2]d:-1:-1:%[4]s:eval=frame,setsar=1", size.X, size.Y, shape, hex(backgroundColor), ffmpeg.ToBT601("bicubic"))
 }
