@@ -1,6 +1,10 @@
 package bridge
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/sfu/bitstream"
+)
 
 // Codecs that WebRTC does not carry. Package frames names the others.
 const (
@@ -33,6 +37,8 @@ type Format struct {
 	// ParameterSets are the NAL units of H264 or H265, or the sequence header OBU of AV1,
 	// that the protocol carries outside the frames. The frames may have newer ones.
 	ParameterSets [][]byte
+	// Color is the frames.Track.OuterColor, if the protocol states one.
+	Color bitstream.Color
 }
 
 // Frame is one video frame or one audio frame.

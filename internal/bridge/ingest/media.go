@@ -69,6 +69,7 @@ func (m *media) writeVideo(f bridge.Frame) error {
 		return err
 	}
 	m.advance(f)
+	m.video.packets.SetColor(f.Format.Color)
 	if err := m.video.write(f.PTS, f.Data); err != nil && !errors.Is(err, frameio.ErrFull) {
 		return fmt.Errorf("%w: %w", bridge.ErrMalformed, err)
 	}

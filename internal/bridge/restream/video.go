@@ -138,6 +138,9 @@ func (v *videoTrack) stamp(f frame) bridge.Frame {
 		if v.format == nil || v.format.Codec != f.track.Codec || !slices.EqualFunc(sets, v.format.ParameterSets, bytes.Equal) {
 			v.format, f.gap = &bridge.Format{Video: true, Codec: f.track.Codec, ParameterSets: sets}, true
 		}
+		if color := f.track.OuterColor(); color != v.format.Color {
+			v.format = &bridge.Format{Video: true, Codec: f.track.Codec, Color: color}
+		}
 		if f.gap && v.muxed {
 			v.clock.restart(reorderDepth(sets), picture.Media)
 		} else if f.gap {

@@ -46,7 +46,22 @@ func newMediaEngine(codecs []webrtc.RTPCodecCapability) (*webrtc.MediaEngine, er
 			return nil, fmt.Errorf("register %s: %w", codec.MimeType, err)
 		}
 	}
+	if err := media.RegisterHeaderExtension(webrtc.RTPHeaderExtensionCapability{URI: colorURI}, webrtc.RTPCodecTypeVideo); err != nil {
+		return nil, fmt.Errorf("register the color-space extension: %w", err)
+	}
 	return media, nil
+}
+
+const colorURI = "http://www.webrtc.org/experiments/rtp-hdrext/color-space"
+
+// colorID returns the negotiated ID of the color-space extension, or 0.
+func colorID(extensions []webrtc.RTPHeaderExtensionParameter) uint8 {
+	for _, e := range extensions {
+		if e.URI == colorURI {
+			return uint8(e.ID)
+		}
+	}
+	return 0
 }
 
 func kindOf(codec webrtc.RTPCodecCapability) webrtc.RTPCodecType {

@@ -31,7 +31,7 @@ type depacketizer struct {
 }
 
 // push adds a packet. A server may change to another negotiated codec at any time.
-func (d *depacketizer) push(p *rtp.Packet, codec webrtc.RTPCodecCapability, arrived time.Time) error {
+func (d *depacketizer) push(p *rtp.Packet, codec webrtc.RTPCodecCapability, color []byte, arrived time.Time) error {
 	if d.newest == 0 {
 		d.newest, d.ssrc = 2<<16+uint64(p.SequenceNumber), p.SSRC
 	}
@@ -52,7 +52,11 @@ func (d *depacketizer) push(p *rtp.Packet, codec webrtc.RTPCodecCapability, arri
 		d.assembler, d.mimeType, d.format, d.clock = assembler, codec.MimeType, nil, next
 	}
 	if d.assembler != nil {
-		d.assembler.Push(&egress.Packet{Seq: seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: arrived})
+		packet := &egress.Packet{Seq: seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: arrived}
+		if color != nil {
+			packet.Extensions = []egress.HeaderExtension{{Kind: egress.ExtensionColorSpace, Value: color}}
+		}
+		d.assembler.Push(packet)
 	}
 	return nil
 }
@@ -67,8 +71,8 @@ func (d *depacketizer) next(now time.Time) (bridge.Frame, bool) {
 		if u.Data == nil {
 			continue
 		}
-		if t := u.Track; d.format == nil { // the first frame has a Track
-			d.format = &bridge.Format{Video: t.Kind == "video", Codec: t.Codec}
+		if t := u.Track; d.format == nil || t != nil && t.OuterColor() != d.format.Color { // the first frame has a Track
+			d.format = &bridge.Format{Video: t.Kind == "video", Codec: t.Codec, Color: t.OuterColor()}
 			if !d.format.Video {
 				d.format.Rate, d.format.Channels = int(t.Rate), t.Channels
 			}

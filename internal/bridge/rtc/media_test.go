@@ -298,7 +298,7 @@ func FuzzDepacketizer(f *testing.F) {
 			}
 			h := rtp.Header{SequenceNumber: binary.BigEndian.Uint16(b[1:]), Timestamp: uint32(b[3]>>1) << 25, Marker: b[3]&1 != 0}
 			now = now.Add(videoHold / 3)
-			if err := d.push(&rtp.Packet{Header: h, Payload: b[4:]}, codecs[int(b[0])%len(codecs)], now); err != nil {
+			if err := d.push(&rtp.Packet{Header: h, Payload: b[4:]}, codecs[int(b[0])%len(codecs)], b[4:], now); err != nil {
 				t.Fatal(err)
 			}
 			for ok := true; ok; {

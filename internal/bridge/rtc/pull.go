@@ -78,6 +78,7 @@ type arrival struct {
 	packet *rtp.Packet
 	codec  webrtc.RTPCodecCapability
 	report *rtcp.SenderReport
+	color  []byte // the value of the packet's color-space extension, or nil
 }
 
 // addTracks prepares to receive the first track of each kind.
@@ -94,7 +95,7 @@ func (r *reader) addTracks() error {
 			select {
 			case in := <-first:
 				r.workers.Go(func() { r.readReports(in.receiver, uint32(in.track.SSRC()), to) })
-				r.readPackets(in.track, to)
+				r.readPackets(in.track, colorID(in.receiver.GetParameters().HeaderExtensions), to)
 			case <-r.ended:
 			}
 		})
@@ -110,7 +111,7 @@ func (r *reader) addTracks() error {
 	return errors.Join(add(webrtc.RTPCodecTypeAudio, &r.audio), add(webrtc.RTPCodecTypeVideo, &r.video))
 }
 
-func (r *reader) readPackets(track *webrtc.TrackRemote, to *depacketizer) {
+func (r *reader) readPackets(track *webrtc.TrackRemote, colorExtension uint8, to *depacketizer) {
 	buffer := make([]byte, maxPacket)
 	for {
 		n, _, err := track.Read(buffer)
@@ -124,7 +125,7 @@ func (r *reader) readPackets(track *webrtc.TrackRemote, to *depacketizer) {
 		if err != nil || kindOf(codec) != track.Kind() {
 			p.Payload = nil // like padding, it only uses a sequence number
 		}
-		r.deliver(arrival{track: to, at: time.Now(), packet: p, codec: codec})
+		r.deliver(arrival{track: to, at: time.Now(), packet: p, codec: codec, color: p.GetExtension(colorExtension)})
 	}
 }
 
@@ -188,7 +189,7 @@ func (r *reader) handle(a arrival) {
 		return
 	}
 	r.now = a.at
-	if err := a.track.push(a.packet, a.codec, a.at); err != nil {
+	if err := a.track.push(a.packet, a.codec, a.color, a.at); err != nil {
 		r.end(err)
 	}
 }

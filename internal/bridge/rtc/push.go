@@ -84,6 +84,9 @@ func (w *writer) Write(f bridge.Frame) error {
 	if epoch := w.epoch.Load(); epoch == nil || (time.Since(*epoch)-f.DTS).Abs() > maxDrift {
 		w.epoch.Store(new(time.Now().Add(-f.DTS)))
 	}
+	if s.statesColor.Load() {
+		s.source.SetColor(f.Format.Color)
+	}
 	// A frame that does not fit the queue or a packet is like a loss. Reconnecting would lose more.
 	if err := s.source.WriteFrame(s.timestamp(f.PTS), f.Data); err != nil && f.Format.Video {
 		w.requestKeyframe()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 	"golang.org/x/time/rate"
 
@@ -19,7 +20,6 @@ import (
 const (
 	streamID       = "sluice" // pion also announces it as the CNAME
 	reportInterval = time.Second
-	headerSize     = 12 // of RTP without extensions
 	// A keyframe is paced at about 90 Mbit/s, so that it does not overflow the queues on its path.
 	packetsPerSecond, packetsPerBurst = 10000, 32
 )
@@ -33,6 +33,8 @@ type sender struct {
 	base   uint32 // the RTP timestamp at epoch
 	track  *webrtc.TrackLocalStaticRTP
 	ssrc   uint32
+	// statesColor is set if the server has accepted the color-space extension.
+	statesColor atomic.Bool
 
 	history history
 }
@@ -51,7 +53,7 @@ func (s *sender) start(c *connection) (err error) {
 	if err != nil {
 		return err
 	}
-	transceiver, err := c.pc.AddTransceiverFromTrack(localTrack{s.track}, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
+	transceiver, err := c.pc.AddTransceiverFromTrack(localTrack{s.track, &s.statesColor}, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
 	if err != nil {
 		return err
 	}
@@ -67,11 +69,15 @@ func (s *sender) start(c *connection) (err error) {
 }
 
 // localTrack says which kind of codec the answer lacks, which pion does not.
-type localTrack struct{ webrtc.TrackLocal }
+type localTrack struct {
+	webrtc.TrackLocal
+	statesColor *atomic.Bool
+}
 
 func (t localTrack) Bind(c webrtc.TrackLocalContext) (webrtc.RTPCodecParameters, error) {
 	switch codec, err := t.TrackLocal.Bind(c); {
 	case err == nil:
+		t.statesColor.Store(colorID(c.HeaderExtensions()) == frameio.ColorID) // the offer's only extension has the first ID
 		return codec, nil
 	case t.Kind() == webrtc.RTPCodecTypeAudio:
 		return codec, ErrAudioCodec
@@ -85,6 +91,7 @@ func (s *sender) sendPackets(pc *webrtc.PeerConnection) {
 	pacer := rate.NewLimiter(packetsPerSecond, packetsPerBurst)
 	report, reported := rtcp.SenderReport{SSRC: s.ssrc}, time.Time{}
 	buffer := make([]byte, maxPacket)
+	var header rtp.Header
 	for {
 		n, err := s.source.Read(buffer)
 		if err != nil {
@@ -94,6 +101,7 @@ func (s *sender) sendPackets(pc *webrtc.PeerConnection) {
 		s.history.add(buffer[:n])
 		_, _ = s.track.Write(buffer[:n])
 		report.PacketCount++
+		headerSize, _ := header.Unmarshal(buffer[:n]) // the source has written it
 		report.OctetCount += uint32(n - headerSize)
 		if now := time.Now(); now.Sub(reported) >= reportInterval {
 			reported, report.NTPTime, report.RTPTime = now, rtptime.NTP(now), s.timestamp(now.Sub(*s.epoch.Load()))

@@ -18,19 +18,22 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 const (
 	// maxPayload leaves room for headers, SRTP and TURN within IPv6's minimum MTU.
 	maxPayload = 1120
-	// maxHeader is the size of an RTP header with the orientation extension.
-	maxHeader = 20
+	// maxHeader is the size of an RTP header with the orientation and color-space extensions.
+	maxHeader = 24
 	// minUnread is how many bytes may be unread whatever the allowance.
 	minUnread = 1 << 20
 	// payloadType is arbitrary, because the SFU rewrites it for each viewer.
 	payloadType = 96
 	// orientationID is the ID of the video orientation header extension.
-	orientationID = 1
+	orientationID = 2
+	// ColorID is the ID of the color-space header extension.
+	ColorID = 1
 )
 
 // Errors of Source.WriteFrame.
@@ -58,6 +61,7 @@ type Source struct {
 	lost      bool // see MarkLoss
 	payloader payloader
 	rotation  []byte // value of the orientation extension; nil until the video is rotated
+	color     []byte // value of the color-space extension; empty without one
 
 	// The frame that is being written.
 	timestamp uint32
@@ -81,13 +85,13 @@ func NewSource(codec webrtc.RTPCodecCapability, account *memory.Account, onKeyfr
 // SSRC returns the SSRC of the packets.
 func (s *Source) SSRC() uint32 { return s.ssrc }
 
-// TrackConfig describes the packets. For video it enables keyframe requests and rotation.
+// TrackConfig describes the packets. For video it enables keyframe requests, rotation and color.
 func (s *Source) TrackConfig() sfu.TrackConfig {
 	cfg := sfu.TrackConfig{Kind: "audio", Codec: s.codec, SSRC: s.ssrc, Original: s.payloader.is(mimeTypeAAC)}
 	if !s.payloader.isAudio() {
 		cfg.Kind = "video"
 		cfg.Codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
-		cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation}
+		cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation, ColorID: egress.ExtensionColorSpace}
 	}
 	return cfg
 }
@@ -106,6 +110,17 @@ func (s *Source) SetRotation(degrees int) {
 	defer s.mu.Unlock()
 	if degrees != 0 || s.rotation != nil {
 		s.rotation = []byte{byte(degrees / 90 & 3)}
+	}
+}
+
+// SetColor tells viewers the color of the following frames. With the zero Color, the bitstream counts
+// again from the next keyframe on.
+func (s *Source) SetColor(c bitstream.Color) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.color = s.color[:0]
+	if c != (bitstream.Color{}) {
+		s.color = c.Append(s.color)
 	}
 }
 
@@ -165,6 +180,9 @@ func (s *Source) flush(marker bool) {
 	h := rtp.Header{Version: 2, Marker: marker, PayloadType: payloadType, SequenceNumber: s.sequence, Timestamp: s.timestamp, SSRC: s.ssrc}
 	if marker && s.rotation != nil {
 		_ = h.SetExtension(orientationID, s.rotation) // the ID and size are valid
+	}
+	if marker && len(s.color) > 0 {
+		_ = h.SetExtension(ColorID, s.color)
 	}
 	packet := s.held[maxHeader-h.MarshalSize():]
 	_, _ = h.MarshalTo(packet) // it fits
