@@ -110,8 +110,16 @@ func commonOptions(encoder string, v Video) []option {
 	return options
 }
 
+// scaleFilter keeps the matrix for H264, which can state it, because a conversion takes CPU time.
 func scaleFilter(v Video) string {
-	scale := fmt.Sprintf("scale=%d:%d,setsar=1", v.Width, v.Height)
+	color := ":out_range=tv"
+	if v.Codec == frames.VP8 {
+		color = ffmpeg.ToBT601("bicubic") // its only color (RFC 6386 section 9.2)
+	}
+	scale := fmt.Sprintf("scale=%d:%d%s,setsar=1", v.Width, v.Height, color)
+	if v.Labels != "" {
+		scale = v.Labels + "," + scale
+	}
 	if v.start == 0 {
 		return scale
 	}

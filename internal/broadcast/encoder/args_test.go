@@ -71,7 +71,7 @@ func TestOperatorOptions(t *testing.T) {
 		},
 		{
 			"h264_vaapi", "-vaapi_device /dev/dri/renderD129", frames.H264, "-vaapi_device /dev/dri/renderD129",
-			[]string{"-vf scale=640:360,setsar=1,format=nv12,hwupload"},
+			[]string{"-vf scale=640:360:out_range=tv,setsar=1,format=nv12,hwupload"},
 			[]string{"yuv420p", "x264", "device"},
 		},
 		{"h264_other", "-filter:v format=nv12", frames.H264, "", []string{"-c:v h264_other", "setsar=1,format=nv12", "-bf 0"}, []string{"-preset", "-filter:v"}},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -108,7 +109,11 @@ func validateSource(t frames.Track) error {
 }
 
 func (s Spec) video(r Rung) Video {
-	return Video{Codec: s.Codec, Rung: r, FPS: s.FPS, KeyInterval: s.KeyInterval, ForceKeys: "source", start: s.Start}
+	v := Video{Codec: s.Codec, Rung: r, FPS: s.FPS, KeyInterval: s.KeyInterval, ForceKeys: "source", start: s.Start}
+	if c := s.Source.OuterColor(); c.Range != 0 {
+		v.Labels = ffmpeg.SetColor(c.Codes())
+	}
+	return v
 }
 
 // Video describes one encoded output. Its fields are those of Spec.
@@ -119,6 +124,8 @@ type Video struct {
 	KeyInterval int
 	// ForceKeys is the value of ffmpeg's -force_key_frames, if any. It must be a constant.
 	ForceKeys string
+	// Labels is a result of ffmpeg.SetColor, if the input does not state its color.
+	Labels string
 
 	start int64
 }

@@ -36,7 +36,7 @@ const (
 )
 
 // errResize ends a video decoder so that another can continue at the same keyframe.
-var errResize = errors.New("the size has changed")
+var errResize = errors.New("the size or the color has changed")
 
 // decoder decodes one track into its source.
 type decoder struct {
@@ -228,7 +228,7 @@ func (d decoder) wantedSize(t *tap) size {
 }
 
 // decodeAtSize runs one process from the tap's keyframe on. It returns errResize at a keyframe
-// that needs another output size or much more capacity.
+// that needs another output size, another color or much more capacity.
 func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, running func()) error {
 	input, err := d.cfg.Encoder.InputArgs(ctx, t.format, ffmpeg.InputURL(0))
 	if err != nil {
@@ -238,14 +238,15 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 		return err
 	}
 	out, began := d.wantedSize(t), time.Now()
+	color := t.format.OuterColor()
 	var turns rotations
 	check := func(ms int64) error {
 		turns.put(ms, t.frame.Rotation)
 		if err := d.cfg.Encoder.CheckSize(t.format); err != nil {
 			return err
 		}
-		switch {
-		case d.wantedSize(t) == out && held.covers(t.format), time.Since(began) < minDecoderLife:
+		switch fits := d.wantedSize(t) == out && held.covers(t.format); {
+		case fits && t.format.OuterColor() == color, time.Since(began) < minDecoderLife:
 		case t.frame.Key:
 			return errResize
 		default:
@@ -254,7 +255,7 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 		return nil
 	}
 	const keep = "-fps_mode passthrough -enc_time_base 1:1000 -threads 1"
-	graph := fmt.Sprintf("[0:v]scale=%d:%d:flags=bilinear:out_range=tv,format=yuv420p,split[list][raw]", out.w, out.h)
+	graph := fmt.Sprintf("[0:v]%s,scale=%d:%d%s,split[list][raw]", ffmpeg.SetColor(color.Codes()), out.w, out.h, ffmpeg.ToBT601("bilinear"))
 	cmd := d.decodeCommand(input, graph, keep+" -c:v wrapped_avframe", keep+" -flush_packets 1 -f rawvideo")
 	write := func(ctx context.Context, c *ffmpeg.Conversion) error { return d.feed(ctx, t, c, check) }
 	return d.service.runChild(ctx, cmd, write, func(_ context.Context, c *ffmpeg.Conversion) error {

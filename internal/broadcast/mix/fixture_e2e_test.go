@@ -30,6 +30,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
@@ -275,7 +276,8 @@ func (s *studio) publish(name string, senders ...*recordingtest.Sender) (leave f
 	epoch := time.Now()
 	for i, sender := range senders {
 		w := &wire{packets: make(chan *rtp.Packet, 64), done: ctx.Done()}
-		w.track, err = claim.AddTrack(sfu.TrackConfig{Kind: sender.Clip.Kind(), Codec: sender.Clip.Codec, SSRC: uint32(i + 1)}, w)
+		extensions := map[uint8]egress.ExtensionKind{recordingtest.ColorID: egress.ExtensionColorSpace}
+		w.track, err = claim.AddTrack(sfu.TrackConfig{Kind: sender.Clip.Kind(), Codec: sender.Clip.Codec, SSRC: uint32(i + 1), Extensions: extensions}, w)
 		if err = errors.Join(err, claim.Start()); err != nil {
 			s.t.Fatal(err)
 		}

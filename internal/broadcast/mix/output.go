@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
@@ -124,8 +125,10 @@ func bitrate(s size) int { return int(2.5e6 * math.Pow(float64(s.area())/(1280*7
 func (o *output) prepareVideo(ctx context.Context, height int) (attempt, error) {
 	cfg, s := o.mixer.cfg, canvasSize(height)
 	rung := encoder.Rung{Width: s.w, Height: s.h, Bitrate: bitrate(s)}
+	const bt709, bt601, limited = 1, 6, 1 // as in a composite
+	labels := ffmpeg.SetColor(bt709, bt709, bt601, limited)
 	// Raw input cannot ask for a keyframe, so there is one each second.
-	args, err := cfg.Encoder.VideoArgs(ctx, encoder.Video{Codec: frames.H264, Rung: rung, FPS: frameRate, KeyInterval: frameRate})
+	args, err := cfg.Encoder.VideoArgs(ctx, encoder.Video{Codec: frames.H264, Rung: rung, FPS: frameRate, KeyInterval: frameRate, Labels: labels})
 	if err != nil {
 		return nil, err
 	}

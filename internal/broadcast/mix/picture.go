@@ -10,7 +10,7 @@ const (
 	frameInterval = time.Second / frameRate
 )
 
-// picture is a frame in the format yuv420p, with limited range and even sides.
+// picture is a frame in the format yuv420p, with limited range, the matrix of BT.601 and even sides.
 type picture struct {
 	size
 	data          []byte

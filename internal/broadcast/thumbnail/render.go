@@ -24,7 +24,8 @@ func filter(c *clip) string {
 	if side := max(w, h); side > maxSide {
 		w, h = max(w*maxSide/side, 1), max(h*maxSide/side, 1)
 	}
-	return fmt.Sprintf("select='gte(n,%d)',scale=%d:%d,setsar=1,reverse,%s", len(c.frames)-kept, w, h, ffmpeg.Rotate(c.last().Rotation))
+	return fmt.Sprintf("select='gte(n,%d)',%s,scale=%d:%d%s,setsar=1,reverse,%s",
+		len(c.frames)-kept, ffmpeg.SetColor(c.track.OuterColor().Codes()), w, h, ffmpeg.ToJPEG, ffmpeg.Rotate(c.last().Rotation))
 }
 
 // render decodes a clip and returns its last picture as a JPEG.

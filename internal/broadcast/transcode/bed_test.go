@@ -16,6 +16,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -128,6 +129,9 @@ func (b *bed) publish(senders ...*recordingtest.Sender) *publisher {
 	return b.send(claim, senders...)
 }
 
+// orientationID is the ID of the video orientation extension in the packets of senders.
+const orientationID = 13
+
 // send adds a track to claim for each sender.
 func (b *bed) send(claim *sfu.Claim, senders ...*recordingtest.Sender) *publisher {
 	b.t.Helper()
@@ -136,7 +140,8 @@ func (b *bed) send(claim *sfu.Claim, senders ...*recordingtest.Sender) *publishe
 	for _, s := range senders {
 		w, codec := wire{make(chan []byte), ctx.Done(), &p.requests}, s.Clip.Codec
 		codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
-		if _, err := claim.AddTrack(sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: codec, SSRC: b.ssrc.Add(1), RID: s.RID}, w); err != nil {
+		extensions := map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation, recordingtest.ColorID: egress.ExtensionColorSpace}
+		if _, err := claim.AddTrack(sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: codec, SSRC: b.ssrc.Add(1), RID: s.RID, Extensions: extensions}, w); err != nil {
 			b.t.Fatal(err)
 		}
 		b.running.Go(func() { s.Run(ctx, time.Now(), w) })

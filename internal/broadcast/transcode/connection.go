@@ -63,6 +63,7 @@ func (j *job) readBacklog(ctx context.Context, reader *frameio.Reader) (format f
 		return format, nil, err
 	}
 	format = *f.Track
+	j.encoderColor = format.Color()
 	ready, cancel := context.WithCancel(ctx)
 	cancel() // Read then returns only frames that are ready
 

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 const (
@@ -57,6 +58,9 @@ type job struct {
 	backlog *memory.Account // for the frames before queue
 	start   int64           // see encoder.Spec.Start
 
+	encoderColor bitstream.Color // of the source when the encoder started
+	sourceColor  bitstream.Color // of its newest frame
+
 	mu       sync.Mutex // guards the fields below
 	timeline timeline
 	monitor  monitor
@@ -70,6 +74,7 @@ type progress struct {
 	firstOutput time.Time // zero before it
 	caughtUp    bool
 	draining    bool      // its node is about to end it
+	recolored   bool      // the source has changed its color, which the encoder cannot follow
 	overflowed  time.Time // when frames were last dropped
 }
 
@@ -181,12 +186,25 @@ func (j *job) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// checkColor asks for a successor if the source has changed its color. The job continues until the
+// successor has taken its rungs.
+func (j *job) checkColor() {
+	if j.sourceColor == j.encoderColor || time.Since(j.created) < resizeInterval || j.status().recolored {
+		return
+	}
+	j.mu.Lock()
+	j.progress.recolored = true
+	j.mu.Unlock()
+	j.wake()
+}
+
 // checkFormat returns errSourceChanged or errAspectLearned if frames of a new format, which
 // may be nil, must not reach the encoder.
 func (j *job) checkFormat(t *frames.Track) error {
 	if t == nil {
 		return nil
 	}
+	j.sourceColor = t.Color()
 	width, height := t.PixelAspect()
 	s, aspect := size{t.Width, t.Height}, float64(width)/float64(height)
 	isFirst := j.aspect.Swap(&aspect) == nil
@@ -209,6 +227,7 @@ func (j *job) enqueue(ctx context.Context, reader *frameio.Reader) error {
 		if err := j.checkFormat(f.Track); err != nil {
 			return err
 		}
+		j.checkColor()
 		s, admitted, err := j.admit(f, time.Now())
 		switch {
 		case err != nil:

@@ -25,7 +25,7 @@ const (
 	healthyTime            = 30 * time.Second
 	// capacityBackoff replaces maxBackoff while no node has capacity, which is cheap to ask.
 	capacityBackoff = 4 * time.Second
-	// resizeInterval limits the restarts that a publisher can cause by changing its size.
+	// resizeInterval limits the restarts that a publisher can cause by changing its size or color.
 	resizeInterval = time.Second
 	// shedTime is how long a rung stays shed.
 	shedTime = 5 * time.Minute
@@ -92,7 +92,8 @@ func (p *pipeline) needsJob(want plan, now time.Time) bool {
 	}
 	j := p.newest()
 	progress := j.status()
-	if !j.plan.hasSameRungs(want) || progress.draining || p.orphaned {
+	outdated := !j.plan.hasSameRungs(want) || progress.recolored
+	if outdated || progress.draining || p.orphaned {
 		if progress.firstOutput.IsZero() { // nobody depends on it yet
 			j.stop()
 			p.jobs = p.jobs[:len(p.jobs)-1]

@@ -69,6 +69,7 @@ func (r *rung) write(by producer, s stamp, p frameio.Packet) error {
 		s.timestamp = r.last + 1
 	}
 	r.owner, r.last = from, s.timestamp
+	r.out.SetRotation(s.rotation)
 	return r.out.WriteFrame(s.timestamp, p.Data)
 }
 
@@ -77,7 +78,7 @@ func (r *rung) derive() error {
 	if r.codec == frames.H264 {
 		codec.SDPFmtpLine = "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f"
 	}
-	out := frameio.NewSource(codec, r.account, nil) // the SFU passes keyframe requests and the rotation on
+	out := frameio.NewSource(codec, r.account, nil) // the SFU passes keyframe requests on
 	cfg := out.TrackConfig()
 	cfg.RID, cfg.Derived = r.rid, true
 	track, err := r.parent.Derive(cfg, out)

@@ -26,6 +26,7 @@ type stamp struct {
 	millis    int64 // as given to the encoder
 	timestamp uint32
 	key       bool
+	rotation  int // clockwise, in degrees
 	arrived   time.Time
 }
 
@@ -65,7 +66,7 @@ func (t *timeline) convert(f frameio.Frame) stamp {
 		t.backward = true
 	}
 	t.newest = max(t.newest, ms)
-	return stamp{millis: ms, timestamp: uint32(f.Time), key: f.Key, arrived: f.Arrived}
+	return stamp{millis: ms, timestamp: uint32(f.Time), key: f.Key, rotation: f.Rotation, arrived: f.Arrived}
 }
 
 // expect records that each rung is to get a frame for s.
