@@ -3263,7 +3263,7 @@ components:
               silence: { type: integer, description: Silent 20 ms frames inserted into gaps. }
               epochs:
                 type: array
-                description: Points at which the node, publisher, RTP stream, frame size or pixel aspect changes.
+                description: Points at which the node, publisher, RTP stream, frame size, pixel aspect or colour changes.
                 items:
                   type: object
                   required: [at_ms, node, session, ssrc]
@@ -3276,6 +3276,15 @@ components:
                     width: { type: integer }
                     height: { type: integer }
                     pixel_aspect: { type: number, description: "The width of a pixel relative to its height. Absent if it is square." }
+                    color:
+                      type: object
+                      description: The colour that the publisher stated for VP8, whose frames cannot hold it, in the code points of ITU-T H.273.
+                      required: [primaries, transfer, matrix, range]
+                      properties:
+                        primaries: { type: integer }
+                        transfer: { type: integer }
+                        matrix: { type: integer }
+                        range: { type: integer, enum: [1, 2], description: "1 is the limited range, and 2 the full range." }
               packets: { type: integer, description: "The number of RTP packets that were recorded. Where two streams overlap, both count." }
               lost: { type: integer, description: Packets that never arrived. }
               wrong_clock_hz: { type: integer, description: "The measured rate of the publisher's RTP clock, present only if it differs from the negotiated rate. Frames are then timed by their arrival." }
