@@ -31,7 +31,7 @@ security:
   - bearer: []
 tags:
   - name: media
-    description: WHIP (RFC 9725) and WHEP (draft-ietf-wish-whep, in the working group's text of 2026-04-29).
+    description: WHIP (RFC 9725) and WHEP (draft-ietf-wish-whep-05, in the working group's text of 2026-10-11).
   - name: hls
     description: Low-latency HLS (docs/hls.md).
   - name: rooms
@@ -218,7 +218,7 @@ paths:
           application/trickle-ice-sdpfrag:
             schema: { type: string, maxLength: 65536 }
           application/sdp:
-            schema: { type: string, maxLength: 65536, description: The answer to the node's offer. It must precede any other PATCH. }
+            schema: { type: string, maxLength: 65536, description: The answer to the node's offer. It must precede any other PATCH. In a viewer's session that expects none it gets 422. }
       responses:
         "200":
           description: ICE was restarted. The body has the node's new credentials and candidates.

@@ -88,6 +88,7 @@ func (t *Table) newSession(id string, role Role, l Labels, closed func(Cause)) *
 // need.
 func (s *Session) setRemoteDescription(o *negotiate.Offer) {
 	s.restartReply, s.patches = o.RestartTemplate(), newPatchHandler(o)
+	s.patches.isWHEP = s.role == RoleViewer
 	s.patches.lenient = s.t.cfg.LenientPatch
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,6 +19,7 @@ var (
 	ErrPreconditionRequired = errors.New("session: If-Match is missing")
 	ErrClosed               = errors.New("session: stopping")
 	ErrUnanswered           = errors.New("session: the offer has no answer yet")
+	ErrAnswered             = errors.New("session: no SDP is expected")
 	ErrTooMany              = errors.New("session: too many sessions")
 )
 
@@ -63,7 +64,7 @@ type ResponseError struct {
 	Status     int
 	Problem    string        // last element of the problem type (RFC 9457); "" if absent
 	Detail     string        // the server's explanation
-	RetryAfter time.Duration // 0 if absent
+	RetryAfter time.Duration // 0 if absent; at most 10 minutes
 }
 
 func (e *ResponseError) Error() string { return (*whipclient.ResponseError)(e).Error() }

@@ -135,7 +135,8 @@ func writeICE(w http.ResponseWriter, status int, mediaType string, body []byte) 
 // Patch handles trickle ICE and ICE restarts (RFC 9725 section 4.3). It responds with
 // 204 to a trickle, and with 200, the gateway's new credentials and a new ETag to a
 // restart. In a session from ProposeViewer, the first PATCH must carry the answer and
-// gets 204; a fragment before that fails with ErrUnanswered.
+// gets 204; a fragment before that fails with ErrUnanswered. Any other SDP from a viewer fails
+// with ErrAnswered.
 //
 // The errors, in the order checked, are ErrNotFound, ErrRateLimited (with Retry-After
 // set), ErrMediaType, ErrTooLarge, ErrTimeout, ErrPreconditionRequired, ErrPrecondition

@@ -119,7 +119,7 @@ func (f *Fragment) credentials() negotiate.Credentials {
 // Errors are *OfferError.
 func (o *Offer) CheckPublish() error { return exportError(o.internal().CheckPublish()) }
 
-// CheckPlay checks a viewer's offer against draft-ietf-wish-whep section 4.3.5.
+// CheckPlay checks a viewer's offer against draft-ietf-wish-whep section 4.3.6.
 // Errors are *OfferError.
 func (o *Offer) CheckPlay() error { return exportError(o.internal().CheckPlay()) }
 

@@ -23,6 +23,7 @@ const (
 type patchHandler struct {
 	mids    []string // of all offered sections
 	limiter *rate.Limiter
+	isWHEP  bool
 	lenient bool // see Config.LenientPatch
 
 	// mu makes checking a precondition and acting on it atomic. It is held during a
@@ -55,6 +56,9 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 	if !p.limiter.Allow() {
 		w.Header().Set("Retry-After", "1")
 		return ErrRateLimited
+	}
+	if p.isWHEP && hasMediaType(r, typeSDP) {
+		return ErrAnswered // WHEP section 4.5.1
 	}
 	if !hasMediaType(r, typeFragment) {
 		w.Header().Set("Accept-Patch", typeFragment)

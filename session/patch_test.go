@@ -161,7 +161,7 @@ func TestPatchOrder(t *testing.T) {
 	}{
 		{"unknown", "n1.nonsense", "text/plain", "", large, session.ErrNotFound},
 		{"media type", r.ID(), "text/plain", "", large, session.ErrMediaType},
-		{"offer", r.ID(), "application/sdp", "*", trickleBody, session.ErrMediaType},
+		{"offer", r.ID(), "application/sdp", "*", trickleBody, session.ErrAnswered},
 		{"size", r.ID(), frag, "", large, session.ErrTooLarge},
 		{"no If-Match", r.ID(), frag, "", "hello", session.ErrPreconditionRequired},
 		{"wrong If-Match", r.ID(), frag, `"nope"`, "hello", session.ErrPrecondition},

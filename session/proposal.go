@@ -111,7 +111,7 @@ func (p *proposal) accept(d *negotiate.Proposal, answer *negotiate.Offer, sectio
 	case p.closed:
 		return ErrNotFound
 	case p.draft == nil: // a concurrent answer was accepted first
-		return ErrMediaType
+		return ErrAnswered
 	}
 	p.s.setRemoteDescription(answer)
 	// An answer must be active or passive (RFC 8842 section 5.3). If it is neither,

@@ -47,7 +47,7 @@ func TestAnsweredOnce(t *testing.T) {
 			switch _, err := r.send(s.ID(), "application/sdp", "", answerToAll); {
 			case err == nil:
 				taken.Add(1)
-			case errors.Is(err, session.ErrMediaType):
+			case errors.Is(err, session.ErrAnswered):
 				refused.Add(1)
 			}
 		}()

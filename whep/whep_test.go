@@ -195,6 +195,20 @@ func TestPlay(t *testing.T) {
 	testwait.Eventually(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 }
 
+func TestPlayWithRejectedSection(t *testing.T) {
+	n := newNode(t)
+	n.publish(t)
+	v := newViewer(t)
+	_, err := v.pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.playInto(t, v); err != nil {
+		t.Fatal(err)
+	}
+	v.waitPlaying(t)
+}
+
 // A waiting viewer starts to play when the publisher arrives.
 func TestViewerFirst(t *testing.T) {
 	n := newNode(t)

@@ -38,6 +38,7 @@ var sentinels = []struct {
 	{session.ErrTooLarge, "too-large"},
 	{session.ErrTimeout, "too-slow"},
 	{session.ErrUnanswered, "offer-unanswered"},
+	{session.ErrAnswered, "sdp-unexpected"},
 	{session.ErrPrecondition, "precondition-failed"},
 	{session.ErrPreconditionRequired, "precondition-missing"},
 	{session.ErrClosed, "stopping"},

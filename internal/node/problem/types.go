@@ -93,6 +93,7 @@ var types = []Type{
 	{"layer-unknown", http.StatusUnprocessableEntity, "There is no such layer.", "Choose an active layer from the layers event, and a video section of the offer.", 0},
 	{"precondition-missing", http.StatusPreconditionRequired, "If-Match is missing.", "Send the ETag of the 201 response, or of the last ICE restart, in If-Match.", 0},
 	{"precondition-failed", http.StatusPreconditionFailed, "If-Match names an outdated ICE session.", "Send the ETag of the 201 response, or of the last ICE restart, in If-Match.", 0},
+	{"sdp-unexpected", http.StatusUnprocessableEntity, "The session expects no SDP.", "PATCH application/sdp only to answer the server's offer, and only once. To change the media, open a new session.", 0},
 	{"offer-unanswered", http.StatusConflict, "The server's offer has no answer yet.", "PATCH the answer first, as application/sdp. Candidates may follow it.", 0},
 
 	// The state of a room.

@@ -350,6 +350,9 @@ func (s *Section) description(formats []string) *sdp.MediaDescription {
 // the single format that the grammar requires.
 func (s *Section) rejected() *sdp.MediaDescription {
 	m := s.description(s.formats[:1])
+	if s.isMedia() {
+		m.MediaName.Formats = []string{"0"} // pion refuses a dynamic payload type without an rtpmap
+	}
 	m.MediaName.Port.Value = 0
 	return m.WithPropertyAttribute("inactive")
 }

@@ -39,7 +39,7 @@ func (o *Offer) CheckPublish() error {
 	return nil
 }
 
-// CheckPlay checks a viewer's offer against draft-ietf-wish-whep section 4.3.5.
+// CheckPlay checks a viewer's offer against draft-ietf-wish-whep section 4.3.6.
 // Additional sections of the same kind are not an error; the answer rejects them with
 // port 0.
 func (o *Offer) CheckPlay() error {

@@ -119,6 +119,10 @@ func parseDescription(body []byte, offered []Section) (*Offer, error) {
 	}
 	o := &Offer{Sections: make([]Section, 0, len(parsed.MediaDescriptions))}
 	for i, m := range parsed.MediaDescriptions {
+		isRejection := i < len(offered) && m.MediaName.Port.Value == 0
+		if isRejection && len(m.MediaName.Formats) == 0 { // as WHEP section 4.3.4 demands, against the grammar
+			m.MediaName.Formats = []string{"0"}
+		}
 		s, err := parseSection(i, m, parsed)
 		if err != nil {
 			return nil, err

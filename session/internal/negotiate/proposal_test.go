@@ -63,6 +63,16 @@ func TestProposalAnswers(t *testing.T) {
 	}
 }
 
+func TestAnswerRejectsWithoutFormats(t *testing.T) {
+	audio, _, _ := strings.Cut(strings.Replace(string(testdata(t, "answer-to-all-codecs.sdp")), "BUNDLE 0 1", "BUNDLE 0", 1), "m=video")
+	for port, valid := range map[string]bool{"0": true, "9": false} {
+		got, err := negotiate.Propose(nil).ReadAnswer([]byte(audio + "m=video " + port + " UDP/TLS/RTP/SAVPF\na=mid:1\n"))
+		if (err == nil) != valid || valid && got.Played("video") >= 0 {
+			t.Errorf("port %s: got %v, want valid=%t and no video", port, err, valid)
+		}
+	}
+}
+
 // A proposal lists only the published codecs, or all codecs of a kind that is not
 // published.
 func TestProposalListsPublishedCodecs(t *testing.T) {

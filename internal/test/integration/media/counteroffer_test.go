@@ -66,8 +66,8 @@ func TestCounterOffer(t *testing.T) {
 				n.SendAnswer(t, session, resp.Header.Get("ETag"), answer)
 				expectFrames(t, v, publisher, "VP8", 30)
 				expectFrames(t, v, publisher, "opus", 30)
-				if resp := n.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusUnsupportedMediaType {
-					t.Errorf("a second answer: got %d, want 415", resp.StatusCode)
+				if resp := n.Do(t, "PATCH", session, fixture.AsSDP, answer); resp.StatusCode != http.StatusUnprocessableEntity {
+					t.Errorf("a second answer: got %d, want 422", resp.StatusCode)
 				}
 				if resp := n.Do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK {
 					t.Errorf("DELETE: got %d", resp.StatusCode)
