@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/base/webhooksig"
 )
 
@@ -100,7 +101,7 @@ func (o *Outbox) post(ctx context.Context, e *endpoint, id string, body []byte) 
 
 // classifyResponse maps the status of a response to an outcome.
 func (o *Outbox) classifyResponse(resp *http.Response, now time.Time) outcome {
-	out := outcome{kind: rejected, failure: "the receiver answered " + strconv.Itoa(resp.StatusCode), wait: retryAfter(resp.Header.Get("Retry-After"), now)}
+	out := outcome{kind: rejected, failure: "the receiver answered " + strconv.Itoa(resp.StatusCode), wait: retry.After(resp.Header, now, maxRetryAfter)}
 	switch status := resp.StatusCode; {
 	case status >= 200 && status < 300:
 		return outcome{kind: delivered}
@@ -119,18 +120,6 @@ func (o *Outbox) classifyResponse(resp *http.Response, now time.Time) outcome {
 		out.class = classRedirect
 	}
 	return out
-}
-
-// retryAfter parses a Retry-After header (RFC 9110 section 10.2.3) and limits it to
-// maxRetryAfter.
-func retryAfter(text string, now time.Time) time.Duration {
-	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, min(at.Sub(now), maxRetryAfter))
-	}
-	return 0
 }
 
 // classOf returns the failure class of a request that got no response.

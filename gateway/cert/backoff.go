@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/acme"
+
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // backoffs are the waits after consecutive failures. Let's Encrypt allows five failures
@@ -86,10 +88,5 @@ func requestedWait(err error) (wait time.Duration, mustWait bool) {
 
 // retryAfter returns a Retry-After (RFC 9110 section 10.2.3), or 0.
 func retryAfter(h http.Header) time.Duration {
-	text := h.Get("Retry-After")
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, min(time.Until(at), maxRetryAfter))
-	}
-	seconds, _ := strconv.ParseUint(text, 10, 31) // 0 if malformed, the maximum if too large
-	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	return retry.After(h, time.Now(), maxRetryAfter)
 }
