@@ -21,6 +21,10 @@ type Client struct {
 	// using the TURN servers that came with it. The caller may then send them with
 	// ClientSession.Trickle; servers with public addresses do not need them.
 	Trickle bool
+	// NewPeerConnection, if not nil, lets a WHEP client answer a counter-offer. It returns a
+	// connection like the one that made the offer, which pion cannot roll back. The session
+	// then uses the new one. The caller must close both.
+	NewPeerConnection func() (*webrtc.PeerConnection, error)
 }
 
 // Open sends an offer for pc and applies the answer. It follows 307 and 308 redirects.

@@ -20,6 +20,10 @@ type Client struct {
 	// this. ClientSession.Trickle sends the candidates. Pion uses TCP only if its
 	// SettingEngine lists that network type.
 	Trickle bool
+	// NewPeerConnection, if not nil, lets Play answer a counter-offer, which is otherwise a
+	// refusal. It returns a connection like the one that made the offer, which pion cannot roll
+	// back. The session then uses the new one, and the caller must close both. Stay does not need it.
+	NewPeerConnection func() (*webrtc.PeerConnection, error)
 }
 
 // ClientSession is the viewer's side of a session.
@@ -48,7 +52,7 @@ func (c *Client) Play(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 }
 
 func (c *Client) sessionClient() *session.Client {
-	return &session.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle}
+	return &session.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle, NewPeerConnection: c.NewPeerConnection}
 }
 
 // Stay plays until ctx is done. It reconnects when the server asks it to and when a

@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/base/linkheader"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/session/internal/gathering"
 	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
@@ -28,6 +28,8 @@ import (
 const (
 	maxResponse  = 64 << 10 // bytes read from a response body
 	maxRedirects = 10
+	// maxRetryAfter keeps a mistaken header from stopping a client for good.
+	maxRetryAfter = 10 * time.Minute
 )
 
 var errRedirect = errors.New("session: too many redirects, or a redirect that changes the method")
@@ -41,6 +43,10 @@ type Client struct {
 	// using the TURN servers that came with it. The caller may then send them with
 	// ClientSession.Trickle; servers with public addresses do not need them.
 	Trickle bool
+	// NewPeerConnection, if not nil, lets a WHEP client answer a counter-offer. It returns a
+	// connection like the one that made the offer, which pion cannot roll back. The session
+	// then uses the new one. The caller must close both.
+	NewPeerConnection func() (*webrtc.PeerConnection, error)
 }
 
 // ResponseError is an error response from the server.
@@ -48,7 +54,7 @@ type ResponseError struct {
 	Status     int
 	Problem    string        // last element of the problem type (RFC 9457); "" if absent
 	Detail     string        // the server's explanation
-	RetryAfter time.Duration // 0 if absent
+	RetryAfter time.Duration // 0 if absent; at most 10 minutes
 }
 
 func (e *ResponseError) Error() string {
@@ -83,20 +89,17 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 	if err != nil {
 		return nil, err
 	}
+	if counterOffer := r.counterOffer(); counterOffer != nil && c.NewPeerConnection != nil {
+		return c.answerCounterOffer(ctx, r, counterOffer)
+	}
 	if r.status != http.StatusCreated {
 		return nil, r.asError()
 	}
-	s := &ClientSession{client: c, pc: pc, etag: r.header.Get("ETag")}
-	if location := r.header.Get("Location"); location != "" {
-		at, err := r.from.Parse(location)
-		if err != nil {
-			return nil, fmt.Errorf("session: read Location: %w", err)
-		}
-		s.location = at
+	s, err := c.newSession(r)
+	if err != nil {
+		return nil, err
 	}
-	if events := linkTo(r.header, RelViewerEvents, RelPublisherEvents); events != "" {
-		s.events, _ = r.from.Parse(events) // an invalid URL is treated as absent
-	}
+	s.pc = pc
 	useServers(pc, r.header)
 	if force {
 		err = pc.SetLocalDescription(description)
@@ -111,10 +114,26 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 	return s, nil
 }
 
+// newSession returns the session that the response to an offer describes, without its PeerConnection.
+func (c *Client) newSession(r *response) (*ClientSession, error) {
+	s := &ClientSession{client: c, etag: r.header.Get("ETag")}
+	if location := r.header.Get("Location"); location != "" {
+		at, err := r.from.Parse(location)
+		if err != nil {
+			return nil, fmt.Errorf("session: read Location: %w", err)
+		}
+		s.location = at
+	}
+	if events := linkTo(r.header, RelViewerEvents, RelPublisherEvents); events != "" {
+		s.events, _ = r.from.Parse(events) // an invalid URL is treated as absent
+	}
+	return s, nil
+}
+
 // gather sets the local description and returns it once all candidates are gathered.
-func gather(ctx context.Context, pc *webrtc.PeerConnection, offer webrtc.SessionDescription) (string, error) {
-	if err := pc.SetLocalDescription(offer); err != nil {
-		return "", fmt.Errorf("session: create offer: %w", err)
+func gather(ctx context.Context, pc *webrtc.PeerConnection, local webrtc.SessionDescription) (string, error) {
+	if err := pc.SetLocalDescription(local); err != nil {
+		return "", fmt.Errorf("session: create %s: %w", local.Type, err)
 	}
 	if err := gathering.Wait(ctx, pc); err != nil {
 		return "", fmt.Errorf("session: gather candidates: %w", err)
@@ -196,10 +215,7 @@ func (c *Client) do(ctx context.Context, method, url, mediaType string, body []b
 
 // asError converts an error response to a *ResponseError.
 func (r *response) asError() error {
-	e := &ResponseError{Status: r.status}
-	if seconds, err := strconv.Atoi(r.header.Get("Retry-After")); err == nil && seconds > 0 {
-		e.RetryAfter = time.Duration(seconds) * time.Second
-	}
+	e := &ResponseError{Status: r.status, RetryAfter: retry.After(r.header, time.Now(), maxRetryAfter)}
 	kind, _, err := mime.ParseMediaType(r.header.Get("Content-Type"))
 	if err != nil {
 		return e

@@ -35,24 +35,40 @@ type liveSession struct {
 
 // connect opens a session. Error responses are returned as *ResponseError.
 func (rc *reconnector) connect(ctx context.Context, url string) (*liveSession, error) {
-	pc, err := rc.options.Connect()
+	now := time.Now()
+	h := &liveSession{url: url, adopted: make(chan struct{}), since: now, lastPacket: now}
+	pc, err := rc.newPeerConnection(h)
 	if err != nil {
 		return nil, err
 	}
-	now := time.Now()
-	h := &liveSession{url: url, pc: pc, adopted: make(chan struct{}), since: now, lastPacket: now}
 	h.ctx, h.cancel = context.WithCancel(ctx)
-	if rc.options.Read != nil {
-		pc.OnTrack(func(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) { h.read(track, receiver, rc.arrivals) })
-	}
 	client := *rc.client
 	client.URL = url
+	if rc.options.Read != nil {
+		client.NewPeerConnection = func() (*webrtc.PeerConnection, error) { return rc.newPeerConnection(h) }
+	}
 	h.session, err = client.Open(ctx, pc)
 	if err != nil {
 		rc.close(h)
 		return nil, err
 	}
 	return h, nil
+}
+
+// newPeerConnection gives a session that is being opened a connection, in place of any that it has.
+func (rc *reconnector) newPeerConnection(h *liveSession) (*webrtc.PeerConnection, error) {
+	pc, err := rc.options.Connect()
+	if err != nil {
+		return nil, err
+	}
+	if h.pc != nil {
+		_ = h.pc.Close() // the error is not actionable
+	}
+	h.pc = pc
+	if rc.options.Read != nil {
+		pc.OnTrack(func(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) { h.read(track, receiver, rc.arrivals) })
+	}
+	return pc, nil
 }
 
 // read forwards the packets of a track until the session ends.

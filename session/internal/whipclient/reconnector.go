@@ -178,14 +178,15 @@ func (rc *reconnector) handleFailure(url string, err error) error {
 
 func (rc *reconnector) scheduleRetry(refused *ResponseError) {
 	// When a node fails, a viewer often reconnects before the publisher does. Retry
-	// quickly while the publisher is expected back.
+	// quickly while the publisher is expected back. This departs from WHEP section 4.3.9,
+	// but only toward a Sluice node, whose Retry-After is meant for a room that is idle.
 	if refused != nil && refused.Problem == "not-live" && time.Since(rc.lostAt) < publisherReturnTime {
 		rc.retryAt = time.Now().Add(minBackoff)
 		return
 	}
 	wait := rc.backoff/2 + rand.N(rc.backoff) //nolint:gosec // jitter need not be unpredictable
 	if refused != nil {
-		wait = max(wait, min(refused.RetryAfter, maxBackoff))
+		wait = max(wait, refused.RetryAfter) // WHEP section 4.3.9
 	}
 	rc.retryAt = time.Now().Add(wait)
 	rc.backoff = min(2*rc.backoff, maxBackoff)
