@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/bridge"
@@ -92,8 +93,12 @@ func (t *task) push(ctx context.Context, labels session.Labels, started func()) 
 	return Fault{}
 }
 
-// failure logs the error of an adapter with its addresses, and describes it.
+// failure logs the error of an adapter with its addresses, and describes it. It notes a Retry-After.
 func (t *task) failure(err error) Fault {
 	t.s.cfg.Log.Debug("connection to another server failed", "room", t.record.id.Room, "target", t.record.Target, "err", err)
-	return faultOf(err)
+	fault := faultOf(err)
+	if response, ok := errors.AsType[*session.ResponseError](err); ok {
+		t.refusal = refusal{fault, time.Now().Add(response.RetryAfter)}
+	}
+	return fault
 }

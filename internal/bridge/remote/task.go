@@ -29,6 +29,7 @@ type task struct {
 	waiting   atomic.Bool  // for a place; see reportWaiting
 	logins    logins
 	transport transportChoice   // only run uses it
+	refusal   refusal           // the attempts set it, and run waits for it
 	handover  restream.Handover // run uses it, and the supervisor while the task is stopped
 
 	// Only the supervisor uses these.
@@ -39,6 +40,12 @@ type task struct {
 	mu      sync.Mutex // guards the fields below
 	current Status
 	since   time.Time // of current.State
+}
+
+// refusal is a fault with which the server said when to return. It outlasts a stop of the task.
+type refusal struct {
+	fault   Fault
+	retryAt time.Time
 }
 
 func newTask(s *Service, r record) *task {
@@ -71,7 +78,7 @@ func (t *task) stop() {
 }
 
 func (t *task) run(ctx context.Context) {
-	for failures := 0; t.logins.await(ctx, t.reportFault) == nil; {
+	for failures := 0; t.awaitRetry(ctx) == nil && t.logins.await(ctx, t.reportFault) == nil; {
 		fault := t.attempt(ctx, failures)
 		t.logins.record(errNoLogin)
 		if ctx.Err() != nil {
@@ -91,6 +98,16 @@ func (t *task) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// awaitRetry waits for the time that the server gave in Retry-After (WHEP section 4.3.9).
+func (t *task) awaitRetry(ctx context.Context) error {
+	wait := time.Until(t.refusal.retryAt)
+	if wait <= 0 {
+		return nil
+	}
+	t.reportFault(retrying, t.refusal.fault)
+	return retry.Sleep(ctx, wait)
 }
 
 func (t *task) isStable() bool {

@@ -19,25 +19,52 @@ const (
 )
 
 var (
-	errAnswer      = fmt.Errorf("%w: the server's SDP answer is unusable", bridge.ErrMalformed)
+	errAnswer      = fmt.Errorf("%w: the server's SDP is unusable", bridge.ErrMalformed)
 	errNoCandidate = errors.New("the server has no UDP candidate")
 )
 
-// filterAnswer returns an SDP answer with only the UDP candidates that d allows, and with
-// addresses in place of their names. It returns an error if none is left.
+// filterAnswer is filterOffer for an SDP answer, which may only have audio and video.
 func filterAnswer(ctx context.Context, d bridge.Dialer, text []byte) ([]byte, error) {
-	if len(text) > maxAnswer {
-		return nil, fmt.Errorf("%w: it exceeds %d bytes", errAnswer, maxAnswer)
+	answer, err := parseDescription(text)
+	if err != nil {
+		return nil, err
 	}
-	var answer sdp.SessionDescription
-	if answer.Unmarshal(text) != nil || len(answer.MediaDescriptions) == 0 || len(answer.MediaDescriptions) > 2 {
+	if len(answer.MediaDescriptions) > 2 {
 		return nil, errAnswer
 	}
-	f := candidateFilter{dialer: d, resolved: map[string]netip.AddrPort{}, err: errNoCandidate}
 	for _, media := range answer.MediaDescriptions {
 		if kind := media.MediaName.Media; kind != "audio" && kind != "video" {
 			return nil, errAnswer
 		}
+	}
+	return filterCandidates(ctx, d, answer)
+}
+
+// filterOffer returns a counter-offer with only the UDP candidates that d allows, and with
+// addresses in place of their names. It returns an error if none is left. The client itself
+// rejects the sections that it has not asked for.
+func filterOffer(ctx context.Context, d bridge.Dialer, text []byte) ([]byte, error) {
+	offer, err := parseDescription(text)
+	if err != nil {
+		return nil, err
+	}
+	return filterCandidates(ctx, d, offer)
+}
+
+func parseDescription(text []byte) (*sdp.SessionDescription, error) {
+	if len(text) > maxAnswer {
+		return nil, fmt.Errorf("%w: it exceeds %d bytes", errAnswer, maxAnswer)
+	}
+	var description sdp.SessionDescription
+	if description.Unmarshal(text) != nil || len(description.MediaDescriptions) == 0 {
+		return nil, errAnswer
+	}
+	return &description, nil
+}
+
+func filterCandidates(ctx context.Context, d bridge.Dialer, description *sdp.SessionDescription) ([]byte, error) {
+	f := candidateFilter{dialer: d, resolved: map[string]netip.AddrPort{}, err: errNoCandidate}
+	for _, media := range description.MediaDescriptions {
 		var kept []sdp.Attribute
 		for _, a := range media.Attributes {
 			switch a.Key {
@@ -56,7 +83,7 @@ func filterAnswer(ctx context.Context, d bridge.Dialer, text []byte) ([]byte, er
 	if f.err != nil {
 		return nil, f.err
 	}
-	return answer.Marshal()
+	return description.Marshal()
 }
 
 type candidateFilter struct {

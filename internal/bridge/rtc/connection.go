@@ -40,7 +40,8 @@ var errDTLS = fmt.Errorf("DTLS: %w", bridge.ErrTLS)
 
 // connection is a PeerConnection with its session on the server.
 type connection struct {
-	pc        *webrtc.PeerConnection
+	api       *webrtc.API
+	pc        *webrtc.PeerConnection // open may replace it
 	dialer    bridge.Dialer
 	connected chan struct{}
 	end       func(cause error) // only the first call counts
@@ -67,28 +68,40 @@ func newConnection(ctx context.Context, d bridge.Dialer, media *webrtc.MediaEngi
 	settings.SetICETimeouts(bridge.SilenceTimeout/2, bridge.SilenceTimeout/2, keepAliveInterval)
 	settings.SetICEMaxBindingRequests(50)               // five a second; by default, ICE stops after seven
 	settings.SetSRTPReplayProtectionWindow(historySize) // the default rejects most retransmissions
-	api := webrtc.NewAPI(webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(media), webrtc.WithInterceptorRegistry(interceptors))
-	var err error
-	c.pc, err = api.NewPeerConnection(webrtc.Configuration{BundlePolicy: webrtc.BundlePolicyMaxBundle})
-	if err != nil {
+	c.api = webrtc.NewAPI(webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(media), webrtc.WithInterceptorRegistry(interceptors))
+	if err := c.newPeerConnection(); err != nil {
 		end(err)
-		return nil, fmt.Errorf("create a peer connection: %w", err)
+		return nil, err
 	}
+	return c, nil
+}
+
+// newPeerConnection sets c.pc. It closes the previous one, which must not have begun to connect.
+func (c *connection) newPeerConnection() error {
+	pc, err := c.api.NewPeerConnection(webrtc.Configuration{BundlePolicy: webrtc.BundlePolicyMaxBundle})
+	if err != nil {
+		return fmt.Errorf("create a peer connection: %w", err)
+	}
+	if c.pc != nil {
+		c.pc.OnConnectionStateChange(func(webrtc.PeerConnectionState) {})
+		_ = c.pc.GracefulClose()
+	}
+	c.pc = pc
 	onConnected := sync.OnceFunc(func() { close(c.connected) })
-	c.pc.OnConnectionStateChange(func(state webrtc.PeerConnectionState) {
+	pc.OnConnectionStateChange(func(state webrtc.PeerConnectionState) {
 		switch {
 		case state == webrtc.PeerConnectionStateConnected:
 			onConnected()
 		case state == webrtc.PeerConnectionStateClosed:
-			end(io.EOF)
+			c.end(io.EOF)
 		case state != webrtc.PeerConnectionStateFailed:
-		case c.pc.ICEConnectionState() == webrtc.ICEConnectionStateFailed:
-			end(fmt.Errorf("the server does not respond over UDP: %w", os.ErrDeadlineExceeded))
+		case pc.ICEConnectionState() == webrtc.ICEConnectionStateFailed:
+			c.end(fmt.Errorf("the server does not respond over UDP: %w", os.ErrDeadlineExceeded))
 		default:
-			end(errDTLS)
+			c.end(errDTLS)
 		}
 	})
-	return c, nil
+	return nil
 }
 
 // silentLogs discards pion's logs, which quote SDP.
@@ -122,7 +135,8 @@ func (b streamBuffer) Read(p []byte) (int, error) {
 }
 
 // open calls addTracks, creates the session and waits for DTLS. After an error, c is closed.
-func (c *connection) open(ctx context.Context, remote bridge.Remote, addTracks func() error) (err error) {
+// For a counter-offer, which only a WHEP server may make, it replaces c.pc and calls addTracks again.
+func (c *connection) open(ctx context.Context, remote bridge.Remote, isWHEP bool, addTracks func() error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	deleteSession := func(context.Context) error { return nil }
@@ -135,7 +149,16 @@ func (c *connection) open(ctx context.Context, remote bridge.Remote, addTracks f
 	if err := addTracks(); err != nil {
 		return fmt.Errorf("add tracks: %w", err)
 	}
-	opened, err := (&signaling{dialer: c.dialer, remote: remote}).open(ctx, c.pc)
+	s := &signaling{dialer: c.dialer, remote: remote}
+	if isWHEP {
+		s.renew = func() (*webrtc.PeerConnection, error) {
+			if err := c.newPeerConnection(); err != nil {
+				return nil, err
+			}
+			return c.pc, addTracks()
+		}
+	}
+	opened, err := s.open(ctx, c.pc)
 	if err != nil {
 		return fmt.Errorf("open a session: %w", err)
 	}

@@ -49,7 +49,7 @@ func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Read
 		connection: c, arrivals: make(chan arrival, maxArrivals), poll: time.Tick(pollInterval),
 		audio: depacketizer{hold: audioHold, epoch: now}, video: depacketizer{hold: videoHold, epoch: now},
 	}
-	if err := c.open(ctx, from, r.addTracks); err != nil {
+	if err := c.open(ctx, from, true, r.addTracks); err != nil {
 		return nil, err
 	}
 	return r, nil

@@ -52,7 +52,7 @@ func Push(ctx context.Context, d bridge.Dialer, to bridge.Remote, audio, video *
 	if err != nil {
 		return nil, err
 	}
-	err = w.open(ctx, to, func() (err error) {
+	err = w.open(ctx, to, false, func() (err error) {
 		for _, s := range senders {
 			err = errors.Join(err, s.start(w.connection))
 		}

@@ -74,6 +74,9 @@ func newServer(t *testing.T) *server {
 	for pattern, handler := range map[string]func(http.ResponseWriter, *http.Request, session.Labels) error{
 		"POST /whip": (&whip.Endpoint{Rooms: rooms, Sessions: s.sessions}).Post,
 		"POST /whep": (&whep.Endpoint{Rooms: rooms, Sessions: s.sessions}).Post,
+		"PATCH /s/{id}": func(w http.ResponseWriter, r *http.Request, _ session.Labels) error {
+			return s.sessions.Patch(w, r, r.PathValue("id"))
+		},
 		"DELETE /s/{id}": func(w http.ResponseWriter, r *http.Request, _ session.Labels) error {
 			s.deleted.Add(1)
 			return s.sessions.Delete(w, r, r.PathValue("id"))

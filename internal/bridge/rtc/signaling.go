@@ -26,12 +26,14 @@ var errHTTP = errors.New("the server gave no valid HTTP response, or an unusable
 type signaling struct {
 	dialer    bridge.Dialer
 	remote    bridge.Remote
-	answerErr error // why the answer was withheld from the client
+	answerErr error // why the server's SDP was withheld from the client
+	// renew returns the connection that answers a counter-offer. It is nil for WHIP.
+	renew func() (*webrtc.PeerConnection, error)
 }
 
 // open sends the offer of pc and applies the answer, as whip.Client and whep.Client do.
 func (s *signaling) open(ctx context.Context, pc *webrtc.PeerConnection) (*session.ClientSession, error) {
-	client := session.Client{URL: s.remote.URL.String(), HTTP: &http.Client{Transport: s}, Trickle: true}
+	client := session.Client{URL: s.remote.URL.String(), HTTP: &http.Client{Transport: s}, Trickle: true, NewPeerConnection: s.renew}
 	opened, err := client.Open(ctx, pc)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), s.answerErr, redact(err))
@@ -60,17 +62,34 @@ func (s *signaling) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.Join(errHTTP, response.Body.Close())
 	}
 	response.Header.Del("Link") // ICE servers
-	if r.Method == http.MethodPost && response.StatusCode == http.StatusCreated {
+	switch {
+	case r.Method != http.MethodPost:
+	case response.StatusCode == http.StatusCreated:
 		// Given an empty answer, the client deletes the session.
-		var answer []byte
-		s.answerErr = errHTTP
-		if text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1)); err == nil {
-			answer, s.answerErr = filterAnswer(r.Context(), s.dialer, text) //nolint:contextcheck // it is the context of the request
+		s.answerErr = s.filterBody(r.Context(), response, filterAnswer) //nolint:contextcheck // it is the context of the request
+	case response.StatusCode == http.StatusNotAcceptable && s.renew != nil:
+		// Without a valid offer, the response is a refusal like any other.
+		err := s.filterBody(r.Context(), response, filterOffer) //nolint:contextcheck // as above
+		if !errors.Is(err, errAnswer) {
+			s.answerErr = err
 		}
-		_ = response.Body.Close()
-		response.Body = io.NopCloser(bytes.NewReader(answer))
 	}
 	return response, nil
+}
+
+// filterBody replaces the body of a response with the result of filter, which is empty after an error.
+func (s *signaling) filterBody(
+	ctx context.Context, response *http.Response, filter func(context.Context, bridge.Dialer, []byte) ([]byte, error),
+) error {
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
+	_ = response.Body.Close()
+	response.Body = http.NoBody
+	if err != nil {
+		return errHTTP
+	}
+	text, err = filter(ctx, s.dialer, text)
+	response.Body = io.NopCloser(bytes.NewReader(text))
+	return err
 }
 
 // sharesSecret reports whether u has the origin of configured, or is its upgrade to HTTPS.
