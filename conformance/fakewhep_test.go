@@ -110,6 +110,7 @@ func (f *fakeWHEP) head(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodHead || !f.is("get-type") {
 		w.Header().Set("Content-Type", typeSDP)
 	}
+	w.Header().Set("Link", `<urn:ietf:params:whep>; rel="profile"`)
 	if r.Method == http.MethodHead && f.is("head-405") {
 		w.WriteHeader(http.StatusMethodNotAllowed)
 	}
@@ -223,6 +224,9 @@ func (f *fakeWHEP) patch(w http.ResponseWriter, r *http.Request, s *fakeSession)
 		w.WriteHeader(http.StatusConflict)
 		return
 	case kind == typeSDP && f.is("sdp-taken"):
+	case kind == typeSDP:
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		return
 	case kind != typeFragment:
 		w.WriteHeader(http.StatusUnsupportedMediaType)
 		return

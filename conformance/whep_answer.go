@@ -18,7 +18,7 @@ func whepAnswerChecks() []Check {
 		return c
 	}
 	return []Check{
-		row(1, "WHEP 4.3.5", Must, "every accepted section of the answer is sendonly, even for a sendrecv offer", checkPlayDirection),
+		row(1, "WHEP 4.3.6", Must, "every accepted section of the answer is sendonly, even for a sendrecv offer", checkPlayDirection),
 		row(2, "WHEP 4.6", Must, "every sending section has an msid, and all belong to one media stream",
 			eachPlayAnswer(func(t *T, _, a *description) []string {
 				if len(a.sending()) == 0 {

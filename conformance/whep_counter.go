@@ -116,7 +116,7 @@ func whepCounterChecks() []Check {
 			Run:  counterDate,
 		},
 		{
-			ID: "WHEP-CTR-06", Section: "WHEP 4.3.5", Level: Should, Stage: Live,
+			ID: "WHEP-CTR-06", Section: "WHEP 4.3.6", Level: Should, Stage: Live,
 			What: "the sections of a counter-offer are sendonly",
 			Run:  counterDirection,
 		},

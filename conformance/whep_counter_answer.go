@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -26,11 +27,11 @@ func whepCounterAnswerChecks() []Check {
 		},
 		{
 			ID: "WHEP-CTR-10", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "an SDP answer without a pending server offer gets 4xx",
+			What: "an SDP answer without a pending server offer gets 422",
 			Run:  answerUnsolicited,
 		},
 		{
-			ID: "WHEP-CTR-11", Section: "WHEP 4.3.5", Level: Client, Stage: Live,
+			ID: "WHEP-CTR-11", Section: "WHEP 4.3.6", Level: Client, Stage: Live,
 			What: "a player's answer that is not recvonly is refused",
 			Run: func(t *T) {
 				s := t.pendingSession(t.counterOffer())
@@ -66,20 +67,56 @@ func whepCounterAnswerChecks() []Check {
 				t.wantRemoved(s)
 			},
 		},
+		{
+			ID: "WHEP-CTR-18", Section: "WHEP 4.3.4", Level: Client, Stage: Live,
+			What: "a player's answer may reject some sections, with or without a format, but not all",
+			Run:  answerInPart,
+		},
 	}
+}
+
+func answerInPart(t *T) {
+	for name, format := range map[string]string{"a format": " 0", "no format": ""} {
+		s := t.pendingSession(t.counterOffer())
+		count := len(parseSDP(s.Offer).sections)
+		if count < 2 {
+			t.Skipf("the counter-offer has only one section")
+		}
+		t.Want(t.patchAnswer(s, rejectingFrom(0, s.Offer, format)), "4xx to an answer that rejects every section", ClientError)
+		t.Want(t.patchAnswer(s, rejectingFrom(count-1, s.Offer, format)), "204 to a rejected section with "+name, Is(http.StatusNoContent))
+	}
+}
+
+// rejectingFrom returns an answer that rejects the section at an index and all later ones. format
+// is what follows the protocol in their m-lines.
+func rejectingFrom(index int, offer, format string) string {
+	sections := parseSDP(offer).sections
+	parts := strings.Split(DropLines(answerTo(offer, "recvonly"), "a=group:"), "\r\nm=")
+	var accepted []string
+	for i := range sections {
+		if s := &sections[i]; i < index {
+			accepted = append(accepted, s.mid())
+		} else {
+			parts[1+i] = s.kind + " 0 " + s.proto + format + "\r\nc=IN IP4 0.0.0.0\r\na=mid:" + s.mid()
+		}
+	}
+	if index > 0 {
+		parts[0] += "\r\na=group:BUNDLE " + strings.Join(accepted, " ")
+	}
+	return strings.Join(parts, "\r\nm=") + "\r\n"
 }
 
 func answerUnsolicited(t *T) {
 	plain := t.openViewer(PlayOffer())
 	r := t.patchAnswer(plain, answerTo(plain.Answer, "recvonly"))
-	t.WantChoice(r, http.StatusUnsupportedMediaType, "4xx to an answer in a session that the player offered", ClientError)
+	t.Want(r, "422 to an answer in a session that the player offered", Is(http.StatusUnprocessableEntity))
 	s := t.tryPendingSession()
 	if s == nil {
 		return
 	}
 	answer := answerTo(s.Offer, "recvonly")
 	t.Want(t.patchAnswer(s, answer), "204", Is(http.StatusNoContent))
-	t.Want(t.patchAnswer(s, answer), "4xx to the answer again", ClientError)
+	t.Want(t.patchAnswer(s, answer), "422 to the answer again", Is(http.StatusUnprocessableEntity))
 }
 
 func answerPrecondition(t *T) {

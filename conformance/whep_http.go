@@ -72,8 +72,8 @@ func whepHTTPChecks() []Check {
 			Run:  whepErrors,
 		},
 		{
-			ID: "WHEP-HTTP-11", Section: "Sluice", Level: Choice, Stage: Idle,
-			What: "HEAD on the endpoint links to the WHEP profile, by which some players detect WHEP",
+			ID: "WHEP-HTTP-11", Section: "WHEP 4.2", Level: Must, Stage: Idle,
+			What: "a 200 to HEAD on the endpoint links to the WHEP profile, by which players detect WHEP",
 			Run:  whepProfile,
 		},
 	}
@@ -82,8 +82,11 @@ func whepHTTPChecks() []Check {
 func whepProfile(t *T) {
 	const profile = "urn:ietf:params:whep"
 	r := t.Do(Request{Method: http.MethodHead, URL: t.Room.WHEP})
+	if r.Status != http.StatusOK {
+		t.Skipf("HEAD does not get 200: %v", r)
+	}
 	if !slices.ContainsFunc(r.linksOf("profile"), func(l Link) bool { return l.Target == profile }) {
-		t.strictErrorf(`expected Link: <%s>; rel="profile", got %q`, profile, r.Header.Values("Link"))
+		t.Errorf(`expected Link: <%s>; rel="profile", got %q`, profile, r.Header.Values("Link"))
 	}
 }
 

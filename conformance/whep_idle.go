@@ -12,12 +12,12 @@ import (
 func whepIdleChecks() []Check {
 	return []Check{
 		{
-			ID: "WHEP-IDLE-01", Section: "WHEP 4.3.8", Level: May, Stage: Idle,
+			ID: "WHEP-IDLE-01", Section: "WHEP 4.3.9", Level: May, Stage: Idle,
 			What: "the endpoint may require a live publisher",
 			Run:  func(t *T) { t.refusedIdle() },
 		},
 		{
-			ID: "WHEP-IDLE-02", Section: "WHEP 4.3.8", Level: Must, Stage: Idle,
+			ID: "WHEP-IDLE-02", Section: "WHEP 4.3.9", Level: Must, Stage: Idle,
 			What: "an endpoint that requires a live publisher returns 409 when there is none",
 			Run: func(t *T) {
 				r := t.PostOffer(t.Room.WHEP, PlayOffer())
@@ -28,12 +28,12 @@ func whepIdleChecks() []Check {
 			},
 		},
 		{
-			ID: "WHEP-IDLE-03", Section: "WHEP 4.3.8", Level: Must, Stage: Idle,
+			ID: "WHEP-IDLE-03", Section: "WHEP 4.3.9", Level: Must, Stage: Idle,
 			What: "the 409 has a Retry-After in seconds that varies between responses",
 			Run:  whepRetryAfter,
 		},
 		{
-			ID: "WHEP-IDLE-04", Section: "WHEP 4.3.8", Level: Client, Stage: Idle,
+			ID: "WHEP-IDLE-04", Section: "WHEP 4.3.9", Level: Client, Stage: Idle,
 			What: "every retry of a player gets a Retry-After",
 			Run:  whepRepeatedRetries,
 		},

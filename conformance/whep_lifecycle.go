@@ -56,7 +56,7 @@ func whepLifecycleChecks() []Check {
 			Run:  checkMovedViewer,
 		},
 		{
-			ID: "WHEP-DEL-04", Section: "WHEP 4.3.8", Level: Must, Stage: Live, Patient: true,
+			ID: "WHEP-DEL-04", Section: "WHEP 4.4", Level: Must, Stage: Live, Patient: true,
 			What: "the session ends when a viewer sends close_notify or disappears",
 			Run: func(t *T) {
 				closed, lost := t.connectViewer(), t.connectViewer()

@@ -13,7 +13,7 @@ import (
 func whepOfferChecks() []Check {
 	return []Check{
 		{
-			ID: "WHEP-POST-07", Section: "WHEP 4.3.6", Level: Client, Stage: Live,
+			ID: "WHEP-POST-07", Section: "WHEP 4.3.7", Level: Client, Stage: Live,
 			What: "an offer with every codec of a browser, thirty payload types or more, is answered quickly",
 			Run:  whepManyCodecs,
 		},

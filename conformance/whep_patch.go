@@ -16,7 +16,7 @@ func whepPreconditionChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-PATCH-01", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "PATCH with another media type or a malformed fragment gets 4xx, and the session survives",
+			What: "PATCH with another media type gets 415 and a malformed fragment 4xx, and the session survives",
 			Run:  whepPatchMalformed,
 		},
 		{
@@ -85,8 +85,8 @@ func whepPatchMalformed(t *T) {
 	if r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")); unsupported(r) {
 		t.Skipf("the server does not support fragments: %v", r)
 	}
-	for _, other := range []string{"text/plain", typeSDP, "application/json"} {
-		t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType(other)), "4xx to "+other, ClientError)
+	for _, other := range []string{"text/plain", "application/json"} {
+		t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType(other)), "415 to "+other, Is(http.StatusUnsupportedMediaType))
 	}
 	pwd := "a=ice-pwd:" + sdpLine(s.Offer, "a=ice-pwd:") + "\r\n"
 	for name, body := range map[string]string{"no fragment": "hello", "empty": "", "pwd without ufrag": pwd} {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -17,29 +18,21 @@ func whepPostChecks() []Check {
 			Run:  whepCreated,
 		},
 		{
-			ID: "WHEP-POST-02", Section: "WHEP 4.3.4", Level: Must, Stage: Live,
-			What: "another media type or a malformed offer gets 4xx",
-			Run: func(t *T) {
-				for name, r := range t.badOffers() {
-					t.Want(t.PostOffer(r.URL, r.Body, contentType(r.Type)), "4xx to "+name, ClientError)
-				}
-			},
+			ID: "WHEP-POST-02", Section: "WHEP 4.3.5", Level: Must, Stage: Live,
+			What: "another media type gets 415 without SDP, and a malformed offer 4xx",
+			Run:  whepBadOffers,
 		},
 		{
 			ID: "WHEP-POST-03", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "another media type gets 415 and a malformed offer 422, because 400 makes some players try another protocol",
+			What: "a malformed offer gets 422, because 400 makes some players try another protocol",
 			Run: func(t *T) {
-				for name, r := range t.badOffers() {
-					code := http.StatusUnprocessableEntity
-					if r.Type != typeSDP {
-						code = http.StatusUnsupportedMediaType
-					}
-					t.WantChoice(t.PostOffer(r.URL, r.Body, contentType(r.Type)), code, "4xx to "+name, ClientError)
+				for name, offer := range malformedPlayOffers() {
+					t.WantChoice(t.PostOffer(t.Room.WHEP, offer), http.StatusUnprocessableEntity, "4xx to "+name, ClientError)
 				}
 			},
 		},
 		{
-			ID: "WHEP-POST-04", Section: "WHEP 4.3.5", Level: Client, Stage: Live,
+			ID: "WHEP-POST-04", Section: "WHEP 4.3.6", Level: Client, Stage: Live,
 			What: "both recvonly and sendrecv offers are accepted",
 			Run: func(t *T) {
 				for _, direction := range []string{"recvonly", "sendrecv"} {
@@ -49,7 +42,7 @@ func whepPostChecks() []Check {
 			},
 		},
 		{
-			ID: "WHEP-POST-05", Section: "WHEP 4.3.5", Level: Client, Stage: Live,
+			ID: "WHEP-POST-05", Section: "WHEP 4.3.6", Level: Client, Stage: Live,
 			What: "sendonly and inactive offers are refused",
 			Run: func(t *T) {
 				for _, direction := range []string{"sendonly", "inactive"} {
@@ -62,6 +55,16 @@ func whepPostChecks() []Check {
 			ID: "WHEP-POST-06", Section: "RFC 9110 8.3, 15.5.14", Level: Choice, Stage: Live, Patient: true,
 			What: "offers are limited in size and time, media types ignore case and parameters, and LF line endings are tolerated",
 			Run:  whepPostRules,
+		},
+		{
+			ID: "WHEP-POST-13", Section: "WHEP 4.3.5", Level: Must, Stage: Live,
+			What: "406 is used only for a counter-offer",
+			Run:  whepReservedStatus,
+		},
+		{
+			ID: "WHEP-POST-14", Section: "WHEP 4.3.4", Level: Must, Stage: Live,
+			What: "an answer accepts at least one audio or video section",
+			Run:  whepSomeMediaAccepted,
 		},
 	}
 }
@@ -76,22 +79,55 @@ func whepCreated(t *T) {
 	}
 }
 
-// badOffers returns requests with a wrong media type or a malformed body, by name.
-func (t *T) badOffers() map[string]Request {
+// malformedPlayOffers returns bodies that are no valid offers, by name.
+func malformedPlayOffers() map[string]string {
 	offer := PlayOffer()
-	list := map[string]Request{}
-	for _, other := range []string{"text/plain", "application/json", typeFragment} {
-		list[other] = Request{Method: http.MethodPost, URL: t.Room.WHEP, Type: other, Body: offer}
-	}
-	for name, body := range map[string]string{
+	return map[string]string{
 		"plain text":          "hello",
 		"only a version line": "v=0\r\n",
 		"a truncated offer":   offer[:strings.Index(offer, "a=fingerprint")+8],
 		"NUL bytes":           Edit(offer, "s=-\r\n", "s=\x00\x00\r\n"),
-	} {
-		list[name] = Request{Method: http.MethodPost, URL: t.Room.WHEP, Type: typeSDP, Body: body}
 	}
-	return list
+}
+
+func whepBadOffers(t *T) {
+	for _, other := range []string{"text/plain", "application/json", typeFragment} {
+		r := t.PostOffer(t.Room.WHEP, PlayOffer(), contentType(other))
+		hasSDP := strings.HasPrefix(r.Body, "v=0")
+		if t.Want(r, "415 to "+other, Is(http.StatusUnsupportedMediaType)) && hasSDP {
+			t.Errorf("%s: expected no SDP in the 415, got %d bytes of it", other, len(r.Body))
+		}
+	}
+	for name, offer := range malformedPlayOffers() {
+		t.Want(t.PostOffer(t.Room.WHEP, offer), "4xx to "+name, ClientError)
+	}
+}
+
+func whepReservedStatus(t *T) {
+	for name, offer := range map[string]string{
+		"a malformed offer": "hello",
+		"another codec":     Offer(vp8Section()),
+		"sendonly":          Offer(opusSection("sendonly"), h264Section("sendonly")),
+	} {
+		r := t.PostOffer(t.Room.WHEP, offer)
+		kind := mediaType(r.Header.Get("Content-Type"))
+		hasOffer := kind == typeSDP && len(parseSDP(r.Body).sections) > 0
+		if r.Status == http.StatusNotAcceptable && !hasOffer {
+			t.Errorf("%s: expected an SDP offer in the 406, or another status, got %q with %.20q", name, kind, r.Body)
+		}
+	}
+}
+
+func whepSomeMediaAccepted(t *T) {
+	isAcceptedMedia := func(line string) bool {
+		return hasAnyPrefix(line, "audio ", "video ") && !hasAnyPrefix(line, "audio 0 ", "video 0 ")
+	}
+	for name, offer := range map[string]string{"another codec": Offer(vp8Section()), "only a data channel": withData(dataSection())} {
+		r := t.PostOffer(t.Room.WHEP, offer)
+		if lines := mediaLines(r.Body); r.Status == http.StatusCreated && !slices.ContainsFunc(lines, isAcceptedMedia) {
+			t.Errorf("%s: expected a refusal, or an answer with audio or video, got 201 with %q", name, lines)
+		}
+	}
 }
 
 func whepPostRules(t *T) {

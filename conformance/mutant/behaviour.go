@@ -32,7 +32,7 @@ func behaviours() map[string]behaviour {
 	for _, group := range []map[string]behaviour{
 		methodFaults(), postFaults(), offerFaults(), answerFaults(), locationFaults(), patchFaults(), endFaults(),
 		corsFaults(), linkFaults(), problemFaults(), mediaFaults(), whepFaults(), eventFaults(), layerFaults(), counterFaults(),
-		stunFaults(), extensionFaults(), restartFaults(), headFaults(), redirectFaults(), turnFaults(),
+		stunFaults(), extensionFaults(), restartFaults(), headFaults(), refusalFaults(), redirectFaults(), turnFaults(),
 	} {
 		maps.Copy(all, group)
 	}

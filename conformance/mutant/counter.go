@@ -36,11 +36,11 @@ func counterFaults() map[string]behaviour {
 			d.swap("a=sendonly", "a=recvonly")
 			x.text = []byte(d.String())
 		}),
-		"counter-malformed-204": behaviour{after: func(x *exchange) {
+		"counter-malformed-204": {after: func(x *exchange) {
 			if x.isAnswerPatch() && x.status >= 400 && !strings.HasPrefix(string(x.body), "v=0\r\no=") {
 				x.succeed(http.StatusNoContent)
 			}
-		}}.alsoFails("it sends malformed SDP", "WHEP-PATCH-01"),
+		}},
 		"counter-forever": {after: func(x *exchange) {
 			if x.isAnswerPatch() && x.status == http.StatusNotFound && x.session != nil {
 				x.succeed(http.StatusNoContent)
@@ -51,10 +51,20 @@ func counterFaults() map[string]behaviour {
 				x.fail(http.StatusBadRequest, "sdp-malformed")
 			}
 		}, also: []string{"WHEP-CTR"}, reason: "they also send an answer"},
+		"counter-needs-format": {after: func(x *exchange) {
+			if x.isAnswerPatch() && strings.Contains(string(x.body), "/SAVPF\r\n") {
+				x.fail(http.StatusBadRequest, "sdp-malformed")
+			}
+		}},
+		"unasked-answer-415": {after: func(x *exchange) {
+			if x.isAnswerPatch() && x.problemIs("sdp-unexpected") {
+				x.fail(http.StatusUnsupportedMediaType, "media-type")
+			}
+		}},
 		"unasked-answer-204": {after: func(x *exchange) {
 			if x.isAnswerPatch() && x.status >= 400 {
 				x.succeed(http.StatusNoContent)
 			}
-		}, also: []string{"WHEP-PATCH-01", "WHEP-CTR-05", "WHEP-CTR-09"}, reason: "they send SDP that must be refused"},
+		}, also: []string{"WHEP-CTR-05", "WHEP-CTR-09"}, reason: "they send SDP that must be refused"},
 	}
 }

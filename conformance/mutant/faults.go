@@ -275,4 +275,13 @@ var Faults = []Fault{
 	{"turn-allocates-twice", "WHIP-TURN-08", "own", "a port may have two allocations"},
 	{"turn-tcp-closed", "WHIP-TURN-09", "own", "a listed TURN server is unreachable"},
 	{"turn-address-kept", "WHIP-TURN-11", "own", "Binding requests get no response"},
+	// Requirements of revision 05 of WHEP.
+	{"whep-no-profile", "WHEP-HTTP-11", "own", "HEAD and GET have no link to the profile"},
+	{"whep-type-code-400", "WHEP-POST-02", "own", "a wrong type is 400"},
+	{"whep-type-sdp", "WHEP-POST-02", "own", "the 415 has an SDP"},
+	{"whep-malformed-406", "WHEP-POST-13", "own", "a malformed offer is 406 without a counter-offer"},
+	{"whep-nothing-accepted", "WHEP-POST-14", "own", "an answer rejects every section"},
+	{"whep-patch-type-400", "WHEP-PATCH-01", "own", "a PATCH of a wrong type is 400"},
+	{"unasked-answer-415", "WHEP-CTR-10", "own", "an answer without a pending offer is 415"},
+	{"counter-needs-format", "WHEP-CTR-18", "own", "a rejected section without a format is refused"},
 }

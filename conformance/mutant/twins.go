@@ -10,6 +10,7 @@ var twins = []struct {
 	{name: "405-without-allow"},
 	{name: "created-200", reason: "no check considers the session created", also: append(viewingChecks(), "WHEP")},
 	{name: "any-type"},
+	{name: "type-code-400"},
 	{name: "location-guessable"},
 	{name: "answer-unbundled"},
 	{name: "no-candidates", reason: "no client can connect", also: append(viewingChecks(),

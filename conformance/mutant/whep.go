@@ -35,7 +35,7 @@ func whepFaults() map[string]behaviour {
 	return map[string]behaviour{
 		"whep-sendonly-taken": acceptInvalid("WHEP", func(d *description) bool { return d.swap("a=sendonly", "a=recvonly") },
 			func(d *description) { d.swap("a=sendonly", "a=recvonly") }),
-		"whep-codec-406": codecProblem(http.StatusNotAcceptable),
+		"whep-codec-406": codecProblem(http.StatusNotAcceptable).alsoFails("the 406 has no offer", "WHEP-POST-13"),
 		"whep-codec-500": codecProblem(http.StatusInternalServerError),
 		"whep-sendrecv": {after: func(x *exchange) {
 			if x.viewerCreated() && parse(string(x.body)).has("a=sendrecv") {
@@ -98,6 +98,39 @@ func whepFaults() map[string]behaviour {
 	}
 }
 
+// refusalFaults returns the faults in how a viewer's request is refused.
+func refusalFaults() map[string]behaviour {
+	isOffer := func(x *exchange) bool { return x.isWHEP(endpoint, http.MethodPost) }
+	return map[string]behaviour{
+		"whep-type-sdp": {after: func(x *exchange) {
+			if isOffer(x) && x.status == http.StatusUnsupportedMediaType {
+				x.reply.Set("Content-Type", typeSDP)
+				x.text = []byte(rejectingAnswer)
+			}
+		}},
+		"whep-malformed-406": {after: func(x *exchange) {
+			if isOffer(x) && x.problemIs("sdp-malformed") {
+				x.fail(http.StatusNotAcceptable, "sdp-malformed")
+			}
+		}},
+		"whep-nothing-accepted": {after: func(x *exchange) {
+			if isOffer(x) && x.problemIs("sdp-no-common-codec") {
+				x.succeed(http.StatusCreated)
+				x.reply.Set("Content-Type", typeSDP)
+				x.text = []byte(rejectingAnswer)
+			}
+		}},
+		"whep-patch-type-400": {after: func(x *exchange) {
+			if x.isWHEP(resource, http.MethodPatch) && x.status == http.StatusUnsupportedMediaType {
+				x.fail(http.StatusBadRequest, "media-type")
+			}
+		}},
+	}
+}
+
+// rejectingAnswer rejects the only section of an offer of video.
+const rejectingAnswer = "v=0\r\no=- 0 0 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\nm=video 0 UDP/TLS/RTP/SAVPF 0\r\nc=IN IP4 0.0.0.0\r\na=mid:1\r\n"
+
 // headFaults returns the faults in GET and HEAD on the WHEP endpoint.
 func headFaults() map[string]behaviour {
 	isHead := func(x *exchange) bool { return x.isWHEP(endpoint, http.MethodHead) }
@@ -110,6 +143,11 @@ func headFaults() map[string]behaviour {
 		"whep-get-type": {after: func(x *exchange) {
 			if x.isWHEP(endpoint, http.MethodGet) {
 				x.reply.Del("Content-Type")
+			}
+		}},
+		"whep-no-profile": {after: func(x *exchange) {
+			if isHead(x) || x.isWHEP(endpoint, http.MethodGet) {
+				x.reply.Del("Link")
 			}
 		}},
 		"whep-head-body": {after: func(x *exchange) {
