@@ -56,7 +56,7 @@ func TestManualFFmpeg(t *testing.T) {
 func TestManualGStreamer(t *testing.T) {
 	p := openPage(t, "docs/gstreamer.md")
 	p.skip("whipclientsink", "Debian does not package gst-plugins-rs")
-	p.skip("whepsrc", "Debian does not package gst-plugins-rs")
+	p.skip("whepclientsrc", "Debian does not package gst-plugins-rs")
 	key := p.initialize()
 	p.serveWith("media")
 
