@@ -9,9 +9,8 @@ import (
 )
 
 // Without a dependency descriptor, libwebrtc ends a frame wherever two AV1 packets meet between
-// OBUs, and its decoder fails on a frame without a whole picture. So where that happens inside a
-// picture, both packets get half of a padding OBU (ADR 102). Every method in this file requires
-// the track's lock.
+// OBUs, and its decoder fails on a frame without a whole picture. So no such boundary may remain
+// inside a picture (ADR 102). Every method in this file requires the track's lock.
 
 // maxJoints limits the packets that wait in a joiner. A picture's padding at 40 Mbit/s fits.
 const maxJoints = 256
@@ -20,13 +19,16 @@ const maxJoints = 256
 // has arrived, which shows whether they belong to one picture. No decoder could use it sooner.
 // Empty packets wait behind it to keep their order.
 type joiner struct {
-	held []joint // by sequence number
+	held     []joint // by sequence number
+	short    uint64  // a held packet that has given bytes to the one before it, and waits to be filled in turn
+	size     int     // of the largest payload
+	rewriter bitstream.AV1Rewriter
 }
 
 type joint struct {
 	*egress.Packet
 	awaitsPrevious, awaitsNext bool
-	toPrevious, toNext         bool // see bitstream.AppendAV1Joined
+	toPrevious, toNext         bool // see bitstream.AV1Rewriter.Join
 	hidden                     bool // it ends a frame that is not shown
 }
 
@@ -42,21 +44,25 @@ func (j *joiner) find(seq uint64) *joint {
 	return nil
 }
 
-// padsLast reports whether only empty packets lie between p and a packet of its picture that waits
-// for the next one. Padding can be dropped there, because that packet can still get the marker.
-func (j *joiner) padsLast(p *egress.Packet) bool {
+// last returns the held packet of the picture of p that waits for it, if only empty packets lie
+// between them and there is room for one more.
+func (j *joiner) last(p *egress.Packet) *joint {
 	if len(j.held) >= maxJoints-1 {
-		return false
+		return nil
 	}
-	seq := p.Seq
-	for i := range slices.Backward(j.held) {
-		e := &j.held[i]
+	seq := p.Seq - 1
+	i := len(j.held) - 1
+	for i >= 0 && j.held[i].Seq == seq && len(j.held[i].Payload) == 0 {
+		i--
 		seq--
-		if e.Seq != seq || len(e.Payload) > 0 {
-			return e.Seq == seq && e.awaitsNext && e.Timestamp == p.Timestamp
-		}
 	}
-	return false
+	if i < 0 || j.held[i].Seq != seq || j.held[i].Timestamp != p.Timestamp {
+		return nil
+	}
+	if e := &j.held[i]; e.awaitsNext || e.Seq == j.short {
+		return e
+	}
+	return nil
 }
 
 // pass forwards a packet that is not a held header, or holds it in the joiner. It reports whether
@@ -67,13 +73,21 @@ func (t *Track) pass(p *egress.Packet, c *bitstream.Content) (key bool) {
 		return false
 	}
 	j, e := &t.joiner, joint{Packet: p}
-	if c != nil && c.Part == bitstream.Filler && j.padsLast(p) {
+	j.size = max(j.size, len(p.Payload))
+	e.hidden = c != nil && c.Hidden && len(p.Payload) > 0
+	var last *joint
+	if p.Seq > t.newest && len(p.Payload) > 0 { // a late packet has a number reserved, and must not become empty
+		last = j.last(p)
+	}
+	j.short = 0
+	if last != nil && last.awaitsNext && c != nil && c.Part == bitstream.Filler {
 		p.Payload = nil
+	} else {
+		p.Marker = p.Marker && !e.hidden // the frame that is shown should follow
+		t.fill(last, &e)
 	}
 	if len(p.Payload) > 0 {
 		begins, ends := bitstream.AV1Edges(p.Payload)
-		e.hidden = c != nil && c.Hidden
-		p.Marker = p.Marker && !e.hidden // the frame that is shown should follow
 		e.awaitsPrevious = begins && t.newest > 0
 		e.awaitsNext = ends && !p.Marker
 	}
@@ -82,6 +96,43 @@ func (t *Track) pass(p *egress.Packet, c *bitstream.Content) (key bool) {
 	j.held = slices.Insert(j.held, i, e)
 	t.meetNeighbors(&j.held[i])
 	return t.releaseJoints()
+}
+
+// fill moves bytes from the new packet e into last, which may be nil, until that is full. The
+// kernel sends packets of equal size to a viewer at a fraction of the cost.
+func (t *Track) fill(last, e *joint) {
+	if last == nil {
+		return
+	}
+	j := &t.joiner
+	begins, _ := bitstream.AV1Edges(e.Payload)
+	followsDroppedPadding := begins != last.awaitsNext
+	mustRemain := e.Key || len(e.Extensions) > 0 && !e.Marker
+	if followsDroppedPadding || mustRemain || len(last.Payload) >= j.size && !begins {
+		return
+	}
+	filled, rest := j.rewriter.Fill(last.Payload, e.Payload, j.size)
+	t.replacePayload(last.Packet, filled)
+	t.replacePayload(e.Packet, rest)
+	_, last.awaitsNext = bitstream.AV1Edges(filled)
+	switch {
+	case len(rest) == 0:
+		last.hidden = e.hidden
+		j.short = last.Seq
+	case !e.Marker:
+		j.short = e.Seq
+	}
+	if e.Marker {
+		j.short = 0
+	}
+}
+
+// replacePayload copies payload to p, which has not been forwarded.
+func (t *Track) replacePayload(p *egress.Packet, payload []byte) {
+	if len(payload) > cap(p.Payload) {
+		p.Payload = t.slab.bytes(len(payload))
+	}
+	p.Payload = append(p.Payload[:0], payload...)
 }
 
 // meetNeighbors decides what the new packet e shows about itself and the packets next to it.
@@ -169,9 +220,10 @@ func (t *Track) endPicture(seq uint64, extensions []egress.HeaderExtension) {
 // It discards those whose neighbor has been lost for too long.
 func (t *Track) releaseJoints() (key bool) {
 	all := t.joiner.held
+	waits := func(e joint) bool { return e.awaitsPrevious || e.awaitsNext || e.Seq == t.joiner.short }
 	lastReady := -1
 	for i, e := range all {
-		if len(e.Payload) > 0 && !e.awaitsPrevious && !e.awaitsNext {
+		if len(e.Payload) > 0 && !waits(e) {
 			lastReady = i
 		}
 	}
@@ -181,7 +233,7 @@ func (t *Track) releaseJoints() (key bool) {
 		keepsOrder := len(e.Payload) == 0 && len(kept) > 0 && i > lastReady
 		switch {
 		case isStale:
-		case e.awaitsPrevious, e.awaitsNext, keepsOrder:
+		case waits(e), keepsOrder:
 			kept = append(kept, e)
 		default:
 			t.forwardJoint(e)
@@ -195,8 +247,7 @@ func (t *Track) releaseJoints() (key bool) {
 
 func (t *Track) forwardJoint(e joint) {
 	if e.toPrevious || e.toNext {
-		buffer := t.slab.bytes(len(e.Payload) + bitstream.MaxAV1Growth)
-		e.Payload = bitstream.AppendAV1Joined(buffer, e.Payload, e.toPrevious, e.toNext)
+		t.replacePayload(e.Packet, t.joiner.rewriter.Join(e.Payload, e.toPrevious, e.toNext))
 	}
 	if len(e.Payload) > 0 {
 		bitstream.SetAV1NewSequence(e.Payload, e.Key)

@@ -195,6 +195,21 @@ func TestAV1PaddingIsDropped(t *testing.T) {
 	wantColors(t, got[1:2], "[01010110]")
 }
 
+func TestAV1PacketsAreFilled(t *testing.T) {
+	s := av1Syntax()
+	in := newStream(t, "AV1")
+	in.frame(0, s.aggregate(s.withHeaders(s.key)...)...)
+	tiles := append([]byte{4 << 3}, make([]byte, 999)...)
+	in.frame(1, s.single([]byte{3 << 3, 0x30}, tiles, tiles[:300], tiles, tiles[:100], tiles[:400])...)
+	var sizes []int
+	for _, p := range in.live.packets()[1:] {
+		sizes = append(sizes, len(p.Payload))
+	}
+	if want := []int{1001, 1001, 0, 819, 0, 0}; !slices.Equal(sizes, want) {
+		t.Errorf("got packets of %v bytes, want %v", sizes, want)
+	}
+}
+
 // A packet that never arrives holds back only its neighbors, and no keyframe.
 func TestAV1JoinerOutlastsLoss(t *testing.T) {
 	s := av1Syntax()

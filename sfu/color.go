@@ -46,8 +46,8 @@ func (t *Track) impliedColor() []byte {
 	switch t.codec {
 	case bitstream.VP8:
 	case bitstream.AV1:
-		if sequence, ok := bitstream.ParseAV1Sequence(t.params.sps); ok {
-			color = sequence.Color
+		if stated, ok := t.scanner.AV1Color(); ok {
+			color = stated
 		}
 	default:
 		return nil

@@ -18,7 +18,10 @@ func TestMarkersOfPacketsWithoutPictureData(t *testing.T) {
 			's': s.aggregate(s.sets...)[0], 'e': s.single(s.sei)[0], 'f': s.single(s.filler)[0],
 			'k': s.single(s.key)[0], 'd': s.single(s.delta)[0],
 		}
-		joined := map[string]string{ // AV1 packets wait for their neighbors, and lose padding
+		joined := map[string]string{ // AV1 packets wait for their neighbors, are filled, and lose padding
+			"on every packet":                     "1@1K 2@1M 3@1- 4@2M 5@2-",
+			"timestamps of their own":             "1@3K 2@3M 3@3- 4@5M 5@5-",
+			"reordered":                           "1@1M 2@2K 3@2M 4@2-",
 			"late":                                "1@1M 2@2 3@2M 4@4 5@4M",
 			"own picture is late":                 "1@1M 2@2 3@2M 4@3M",
 			"filler or SEI ends the frame":        "1@1M 2@1- 3@2 4@2M",

@@ -92,12 +92,14 @@ func (t *Track) markKeyframe(p *egress.Packet, c *bitstream.Content, wire uint64
 // if its headers had to be forwarded before the picture data arrived.
 func (t *Track) frameStart(key *egress.Packet) *egress.Packet {
 	first := key
-	for t.kind == video && first.Seq-1 > t.lastMutedSeq {
-		p := t.ring.packet(first.Seq - 1)
-		if p == nil || p.Timestamp != key.Timestamp || p.Marker || len(p.Payload) == 0 {
+	for seq := key.Seq - 1; t.kind == video && seq > t.lastMutedSeq; seq-- {
+		p := t.ring.packet(seq)
+		if p == nil || p.Timestamp != key.Timestamp || p.Marker {
 			break
 		}
-		first = p
+		if len(p.Payload) > 0 {
+			first = p
+		}
 	}
 	return first
 }

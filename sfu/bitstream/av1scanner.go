@@ -41,6 +41,7 @@ func (s *Scanner) obu(c *Content, obu []byte, more bool) {
 	case kind == obuSequenceHeader:
 		sequence, ok := ParseAV1Sequence(payload)
 		c.SPS, s.reduced, s.opaque = payload, sequence.Reduced, !ok
+		s.color = sequence.Color
 		if ok {
 			s.part = Header
 		} else { // as in an encrypted stream: this OBU is the only sign of a keyframe

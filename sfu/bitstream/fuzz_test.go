@@ -2,6 +2,7 @@ package bitstream
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 )
 
@@ -35,6 +36,32 @@ func FuzzHeaders(f *testing.F) {
 			if s.Width < 0 || s.Height < 0 || s.Width > maxSide || s.Height > maxSide || (s.Width == 0) != (s.Height == 0) {
 				t.Errorf("%x is %d by %d", b, s.Width, s.Height)
 			}
+		}
+	})
+}
+
+// FuzzAV1Rewriter checks that filling keeps the bytes of the elements, in their order.
+func FuzzAV1Rewriter(f *testing.F) {
+	f.Add([]byte("\x10\x28meta"), []byte("\x60\x02\x18h\x20tiles"), uint8(12))
+	f.Add([]byte("\x50\x30frame"), []byte("\x80\x01e\x00\x7f"), uint8(0))
+	f.Fuzz(func(t *testing.T, a, b []byte, size uint8) {
+		if len(a) == 0 || len(b) == 0 || len(a)+len(b) > 8192 {
+			return
+		}
+		data := func(payloads ...[]byte) (all []byte) {
+			for _, payload := range payloads {
+				if len(payload) > 0 {
+					all = append(all, bytes.Join(slices.Collect(av1Elements(payload)), nil)...)
+				}
+			}
+			return all
+		}
+		var r AV1Rewriter
+		if got, want := data(r.Fill(a, b, int(size))), data(a, b); !bytes.Equal(got, want) {
+			t.Errorf("filled: got %x, want %x", got, want)
+		}
+		if got, want := data(r.Join(a, true, true)), slices.Concat([]byte{0x80}, data(a), []byte{0x78}); !bytes.Equal(got, want) {
+			t.Errorf("joined: got %x, want %x", got, want)
 		}
 	})
 }

@@ -40,6 +40,7 @@ type Scanner struct {
 	hidden  bool   // the current AV1 frame is not shown
 	reduced bool   // the last AV1 sequence header says that every frame is a keyframe
 	opaque  bool   // the last AV1 sequence header was invalid, so frame headers are not read
+	color   Color  // of that header
 }
 
 // Scan reads the payload with the extended sequence number seq. Late packets are read on
@@ -60,6 +61,9 @@ func (s *Scanner) Scan(payload []byte, seq uint64) (c Content) {
 
 // IsOpaque reports whether the stream's last AV1 sequence header was invalid, as in an encrypted stream.
 func (s *Scanner) IsOpaque() bool { return s.opaque }
+
+// AV1Color returns the color of the last AV1 sequence header, and whether a valid one has been read.
+func (s *Scanner) AV1Color() (Color, bool) { return s.color, !s.opaque && s.color != Color{} }
 
 func (s *Scanner) scan(c *Content, b []byte) {
 	switch {
