@@ -20,6 +20,7 @@ import (
 
 // changingColor returns a sender with a second of one color, and then three of another.
 func changingColor(t *testing.T, codec string, from, to bitstream.Color) *sender {
+	t.Helper()
 	first, later := recordingtest.Swatch(t, codec, from), recordingtest.Swatch(t, codec, to)
 	return &sender{Clip: later, To: 4 * second, Edit: func(at time.Duration, f *frame) {
 		if at < second {
@@ -82,6 +83,7 @@ func TestColor(t *testing.T) {
 }
 
 func checkFileColor(t *testing.T, codec, file string) {
+	t.Helper()
 	if codec == "VP8" { // ffmpeg's decoder would replace the container's color
 		data, err := os.ReadFile(file)
 		if err != nil {
@@ -100,6 +102,7 @@ func checkFileColor(t *testing.T, codec, file string) {
 }
 
 func checkCompositeColor(t *testing.T, spec recording.ComposeJob) {
+	t.Helper()
 	for _, program := range []string{"/usr/bin/ffmpeg", recordingtest.Program(t)} {
 		spec.Work = t.TempDir()
 		composer := compose.Composer{FFmpeg: ffmpeg.New(program, slog.New(slog.DiscardHandler))}
