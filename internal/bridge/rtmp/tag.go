@@ -113,7 +113,7 @@ func (t *track) selects(g *tag) (bool, error) {
 // setFormat keeps the pointer if f equals the current format.
 func (t *track) setFormat(f bridge.Format) {
 	old := t.format
-	if old == nil || old.Codec != f.Codec || old.Rate != f.Rate || old.Channels != f.Channels ||
+	if old == nil || old.Codec != f.Codec || old.Rate != f.Rate || old.Channels != f.Channels || old.Color != f.Color ||
 		!bytes.Equal(old.Config, f.Config) || !slices.EqualFunc(old.ParameterSets, f.ParameterSets, bytes.Equal) {
 		for i, set := range f.ParameterSets { // or they would keep their whole message, which nobody counts
 			f.ParameterSets[i] = bytes.Clone(set)

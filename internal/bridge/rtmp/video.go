@@ -88,6 +88,10 @@ func (v *videoTrack) configure(header []byte) (err error) {
 		format.ParameterSets, v.lengthSize, err = parseNALConfig(v.codec, header)
 	case frames.AV1:
 		format.ParameterSets, err = parseAV1Config(header)
+	case frames.VP8, frames.VP9:
+		const recordSize = 8 // ffmpeg puts the version and flags of the vpcC box before it
+		track := frames.Track{Codec: v.codec, Config: header[max(0, len(header)-recordSize):]}
+		format.Color = track.OuterColor()
 	}
 	v.setFormat(format)
 	return err
