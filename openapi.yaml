@@ -2937,10 +2937,10 @@ components:
       type: object
       required: [verdict, evidence, encoder, viewers, history]
       properties:
-        verdict: { type: string, enum: [good, offline, encoder, node, viewers], description: "`encoder` includes its link. `viewers` needs a poor link for at least one in 20." }
+        verdict: { type: string, enum: [good, offline, encoder, node, viewers], description: "`encoder` includes its link. `viewers` needs at least one in 20 with a poor link, or who cannot decode the video. One viewer who cannot decode counts only if there is no other." }
         evidence: { type: string, description: "What was seen, as a sentence." }
         remedy: { type: string, description: Omitted if the verdict is `good`. }
-        cause: { type: string, description: "The cause of `session`." }
+        cause: { type: string, description: "The cause of `session`, or `decode-failed` with the verdict `viewers`." }
         session: { type: string, description: "The publisher that has the problem, if any." }
         node: { type: string, description: "The node that is overloaded, if any." }
         repaired: { type: boolean, description: "True if the packets that the encoder's link loses are sent again in time, so that viewers notice nothing. Omitted otherwise." }
@@ -2973,6 +2973,7 @@ components:
           properties:
             connected: { type: integer, description: Viewers with a session on any node. HLS has none. }
             struggling: { type: integer, description: Those whose own link has a problem. }
+            not_decoding: { type: integer, description: Those who receive the video and cannot decode it. }
         history:
           type: object
           description: Up to 300 values, one for each second, oldest first. They begin again when the room moves to another node.
@@ -3681,7 +3682,7 @@ components:
           enum: [
             offer-unanswered, no-ice, address-private, address-family, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
             fingerprint-differs, no-rtp, packets-unknown, publisher-silent, publisher-gaps, publisher-slow, publisher-loss, node-overloaded,
-            no-video, no-audio, no-keyframe, b-frames, hidden-frames, profile-differs,
+            no-video, no-audio, no-keyframe, b-frames, hidden-frames, profile-differs, decode-failed,
             audio-codec, video-codec, stream-malformed, not-live, codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
             closed-by-peer, deleted, replaced, publication-busy, room-ended, kicked, token-expired, token-revoked, too-many-streams, overloaded, drained, superseded, node-lost, internal,
             null]

@@ -398,6 +398,9 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 		s.repeats--
 		s.retransmit(out, lookup{from: b, in: p.Seq, index: index}, p, now)
 	}
+	if p.Marker && s.frameStart == s.keyStart && h.timestamp == s.last {
+		v.stats.Keyframes++
+	}
 	v.stats.Arrival.sent(len(p.Payload))
 	if v.stats.FirstVideo.IsZero() {
 		v.stats.FirstVideo = now

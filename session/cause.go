@@ -37,6 +37,7 @@ const (
 	CauseHiddenFrames   Cause = "hidden-frames"    // hidden AV1 frames have timestamps of their own
 	CauseAudioCodec     Cause = "audio-codec"      // the audio of another protocol cannot be converted
 	CauseProfile        Cause = "profile-differs"  // the H264 profile is not in the session's offer
+	CauseDecodeFailed   Cause = "decode-failed"    // whole keyframes do not stop a viewer's keyframe requests
 	CauseNotLive        Cause = "not-live"         // there is no publisher
 	CauseCodecRefused   Cause = "codec-refused"    // the viewer did not offer the published codec
 	CausePoorLink       Cause = "poor-link"        // at least 5% of packets are lost
@@ -208,6 +209,10 @@ var advice = []Advice{
 		CauseProfile, "The video has an H264 profile that this session did not offer: players without a decoder for it stay black.",
 		"Encode 8-bit 4:2:0 video in the Baseline, Main or High profile (OBS: Color Format NV12; ffmpeg: -pix_fmt yuv420p).",
 		"This player keeps requesting keyframes, so it probably cannot decode the video. Try another browser, or ask the publisher for H264 Baseline.", false,
+	},
+	{
+		CauseDecodeFailed, "Video arrives, but the player cannot decode it.", "",
+		"The player keeps requesting keyframes although it has received whole ones. Try another browser or player. If that fails too, ask the publisher to restart the encoder, or to use another encoder or codec.", false,
 	},
 	{
 		CauseAudioCodec, "The audio is not played: WebRTC does not carry its format, and the node cannot convert it.",

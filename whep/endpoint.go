@@ -35,6 +35,7 @@ type Endpoint struct {
 	RoomLatency func(room string) Latency
 	// IsEncrypted, if not nil, reports whether a room's media is encrypted end to end. Its viewers
 	// get no redundant audio, because a page decrypts a packet before the browser unpacks it.
+	// They never get the cause decode-failed, because they may only lack the key.
 	IsEncrypted func(room string) bool
 	// IsAnonymous, if not nil, reports whether a viewer was admitted only because its room is public.
 	// See [sfu.SubscriptionConfig].OffAir for what it may play.
@@ -187,21 +188,22 @@ func (e *Endpoint) open(
 		sub.Close()
 	}
 	setup.Prefer = sub.Codecs()
-	var profile profileWatch
+	isEncrypted := func() bool { return e.IsEncrypted != nil && e.IsEncrypted(setup.Labels.Room) }
+	player := playerWatch{isEncrypted: isEncrypted}
 	setup.Connected = func(media *egress.Viewer, sections []session.ViewerSection) {
 		v.connected(media)
-		profile.connected(media, sections)
+		player.connected(media, sections)
 		v.retimesStart.Store(req.latency.retimesStart(req.query, sections))
 		// A resumed session keeps the publisher's timestamps, by which the player finds the frame
 		// that its old session shows.
 		req.latency.apply(media.Stream("video"), req.query, v.retimesStart.Load() && !req.query.resumed)
 		audio := sink("audio", media, sections)
-		if audio != nil && e.IsEncrypted != nil && e.IsEncrypted(setup.Labels.Room) {
+		if audio != nil && isEncrypted() {
 			withoutRED(audio)
 		}
 		sub.Start(audio, sink("video", media, sections))
 	}
-	setup.Diagnose = func(now time.Time) session.Cause { return profile.diagnose(sub, now) }
+	setup.Diagnose = func(now time.Time) session.Cause { return player.diagnose(sub, now) }
 	setup.Closed = func(session.Cause) { cleanup() }
 	if s, err = newSession(setup); err != nil {
 		s = nil

@@ -21,6 +21,7 @@ const (
 	CauseSilent         Cause = "publisher-silent"
 	CauseNoVideo        Cause = "no-video"
 	CauseProfile        Cause = "profile-differs"
+	CauseDecodeFailed   Cause = "decode-failed"
 	CausePoorLink       Cause = "poor-link"
 	CausePathMTU        Cause = "path-mtu"
 	CauseMediaBlocked   Cause = "media-blocked"

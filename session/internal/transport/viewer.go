@@ -306,11 +306,12 @@ func (v *Viewer) Diagnose(now time.Time) Cause {
 	return ""
 }
 
-// Refine returns the cause to report, given the media problem c. If c is "" or
-// CauseProfile, packet loss seen in the viewer's reports and NACKs takes its place.
+// Refine returns the cause to report, given the media problem c. If c is "" or was
+// inferred from keyframe requests, packet loss seen in the viewer's reports and NACKs takes its place.
 // Refine must not be called concurrently.
 func (v *Viewer) Refine(c Cause, now time.Time) Cause {
-	if problem := v.loss.sample(now, v.egress.Stats()); c == "" || c == CauseProfile && problem != "" {
+	isInferred := c == CauseProfile || c == CauseDecodeFailed
+	if problem := v.loss.sample(now, v.egress.Stats()); c == "" || isInferred && problem != "" {
 		return problem
 	}
 	return c

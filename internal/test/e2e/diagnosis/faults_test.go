@@ -104,7 +104,17 @@ func startViewer(t *testing.T, r *loggedNode, room string, video func(int) []byt
 // keyframes as a browser does when its decoder fails.
 func viewUndecodable(t *testing.T, r *loggedNode, room string) *peer {
 	t.Helper()
-	v := startViewer(t, r, room, loopClip(t, "high.h264"))
+	return failToDecode(t, startViewer(t, r, room, loopClip(t, "high.h264")))
+}
+
+// viewDamaged is like viewUndecodable with a profile that the viewer offers.
+func viewDamaged(t *testing.T, r *loggedNode, room string) *peer {
+	t.Helper()
+	return failToDecode(t, startViewer(t, r, room, loopClip(t, "gop300.h264")))
+}
+
+func failToDecode(t *testing.T, v *peer) *peer {
+	t.Helper()
 	var requesting sync.WaitGroup
 	t.Cleanup(requesting.Wait)
 	requesting.Go(func() {
@@ -180,6 +190,7 @@ func ongoingFaults() []fault {
 			return startViewer(t, r, room, loopClip(t, "bframes.h264"))
 		}},
 		{"the viewer cannot decode the profile", viewerRole, session.CauseProfile, "live", viewUndecodable},
+		{"the viewer cannot decode the frames", viewerRole, session.CauseDecodeFailed, "live", viewDamaged},
 		{"no keyframe at all", publisherRole, session.CauseNoKeyframe, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startPublisher(t.Context(), t, r, room, keyless(t, false), opusFrame)

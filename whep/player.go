@@ -19,16 +19,21 @@ const (
 	decodeTime = 1500 * time.Millisecond
 )
 
-// profileWatch detects a viewer that cannot decode the published H264 profile: its
-// offer lacks the profile, and keyframes do not stop its keyframe requests.
-type profileWatch struct {
+// playerWatch detects a viewer that cannot decode its video. The reason is the H264 profile if
+// the viewer's offer lacks that, and keyframes do not stop its keyframe requests.
+type playerWatch struct {
+	// isEncrypted reports whether the media is encrypted end to end. A viewer without the key
+	// then behaves like one whose decoder fails.
+	isEncrypted func() bool
+
 	mu       sync.Mutex // guards the fields below
 	media    *egress.Viewer
 	section  session.ViewerSection
 	requests requestSeries
+	decoding decodingWatch
 }
 
-func (w *profileWatch) connected(media *egress.Viewer, sections []session.ViewerSection) {
+func (w *playerWatch) connected(media *egress.Viewer, sections []session.ViewerSection) {
 	if i := slices.IndexFunc(sections, func(s session.ViewerSection) bool { return s.Kind == "video" }); i >= 0 {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -36,23 +41,29 @@ func (w *profileWatch) connected(media *egress.Viewer, sections []session.Viewer
 	}
 }
 
-// diagnose returns the cause of the subscription, or else that of the profile.
-func (w *profileWatch) diagnose(sub *sfu.Subscription, now time.Time) session.Cause {
-	if trouble := sub.Diagnose(now); trouble != "" {
-		return session.Cause(trouble)
-	}
+// diagnose returns the cause of the subscription, or else that of the player.
+func (w *playerWatch) diagnose(sub *sfu.Subscription, now time.Time) session.Cause {
+	trouble := sub.Diagnose(now)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.media == nil {
-		return ""
+		return session.Cause(trouble)
 	}
 	stats := w.media.Stats()
+	isFailing := w.decoding.observe(now, stats)
+	if trouble != "" { // it accounts for the requests
+		w.decoding.reset()
+		return session.Cause(trouble)
+	}
 	if !w.requests.active(now, stats.KeyframeRequests) {
 		return ""
 	}
 	codec, keyframe := sub.Video()
-	if w.requests.unsatisfied(stats.FirstVideo, keyframe) && w.section.LacksProfile(codec) {
+	switch {
+	case w.requests.unsatisfied(stats.FirstVideo, keyframe) && w.section.LacksProfile(codec):
 		return session.CauseProfile
+	case isFailing && !w.isEncrypted():
+		return session.CauseDecodeFailed
 	}
 	return ""
 }
