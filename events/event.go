@@ -144,7 +144,7 @@ type Verdict struct {
 	Before   string `json:"before"`
 	Evidence string `json:"evidence"`
 	Remedy   string `json:"remedy,omitempty"`
-	Cause    string `json:"cause,omitempty"`   // of Session
+	Cause    string `json:"cause,omitempty"`   // of Session, or of the viewers
 	Session  string `json:"session,omitempty"` // the publisher that has the problem
 	Node     string `json:"node,omitempty"`    // the one that is overloaded
 }

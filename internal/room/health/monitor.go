@@ -169,7 +169,7 @@ func (m *Monitor) collect(now time.Time) (own map[string]bool, byOwner map[strin
 		if byOwner[owner].Rooms == nil {
 			byOwner[owner] = findings{Node: m.local.Node, Overload: overload, Rooms: map[string]*sessions{}}
 		}
-		byOwner[owner].Rooms[room] = &sessions{s.Viewers, s.Struggling, maps.Clone(s.Publishers)}
+		byOwner[owner].Rooms[room] = &sessions{s.Viewers, s.Struggling, s.NotDecoding, maps.Clone(s.Publishers)}
 	}
 	return own, byOwner
 }
@@ -285,6 +285,6 @@ func (m *Monitor) Report(room string) (Report, error) {
 	}
 	return Report{
 		Judgment: j, Encoder: describeEncoder(info, t), History: h.series(),
-		Viewers: viewersView{Connected: t.Viewers, Struggling: t.Struggling},
+		Viewers: viewersView{Connected: t.Viewers, Struggling: t.Struggling, NotDecoding: t.NotDecoding},
 	}, nil
 }

@@ -12,8 +12,9 @@ type Report struct {
 }
 
 type viewersView struct {
-	Connected  int `json:"connected"`
-	Struggling int `json:"struggling"`
+	Connected   int `json:"connected"`
+	Struggling  int `json:"struggling"`
+	NotDecoding int `json:"not_decoding"`
 }
 
 type encoderView struct {

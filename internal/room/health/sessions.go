@@ -9,9 +9,10 @@ import (
 
 // sessions sums up the sessions of a room. It is a wire format.
 type sessions struct {
-	Viewers    int
-	Struggling int                  // the viewers whose own link has a problem
-	Publishers map[string]publisher // by session ID
+	Viewers     int
+	Struggling  int                  // the viewers whose own link has a problem
+	NotDecoding int                  // the viewers that receive the video and cannot decode it
+	Publishers  map[string]publisher // by session ID
 }
 
 type publisher struct {
@@ -30,6 +31,9 @@ func (s *sessions) apply(e session.Event) {
 	if isLinkProblem(e.CauseBefore) {
 		s.Struggling--
 	}
+	if isDecodingProblem(e.CauseBefore) {
+		s.NotDecoding--
+	}
 	switch {
 	case e.Type == session.Joined:
 		s.Viewers++
@@ -37,6 +41,8 @@ func (s *sessions) apply(e session.Event) {
 		s.Viewers--
 	case isLinkProblem(e.Cause):
 		s.Struggling++
+	case isDecodingProblem(e.Cause):
+		s.NotDecoding++
 	}
 }
 
@@ -44,6 +50,10 @@ func (s *sessions) apply(e session.Event) {
 // means that the viewer has left.
 func isLinkProblem(c session.Cause) bool {
 	return c == session.CausePoorLink || c == session.CausePathMTU || c == session.CauseMediaBlocked || c == session.CauseTCPStalled
+}
+
+func isDecodingProblem(c session.Cause) bool {
+	return c == session.CauseDecodeFailed || c == session.CauseProfile
 }
 
 // total sums up a room on all nodes.
@@ -60,6 +70,7 @@ func (t *total) add(f findings, room string) {
 	}
 	if s := f.Rooms[room]; s != nil {
 		t.Viewers, t.Struggling = t.Viewers+s.Viewers, t.Struggling+s.Struggling
+		t.NotDecoding += s.NotDecoding
 		maps.Copy(t.Publishers, s.Publishers)
 	}
 }

@@ -18,7 +18,7 @@ const (
 	Offline Verdict = "offline"
 	Encoder Verdict = "encoder" // or its link
 	Node    Verdict = "node"
-	Viewers Verdict = "viewers" // their links
+	Viewers Verdict = "viewers" // their links or decoders
 )
 
 func (v Verdict) affectsAll() bool { return v == Encoder || v == Node }
@@ -35,7 +35,7 @@ type Judgment struct {
 	Verdict  Verdict       `json:"verdict"`
 	Evidence string        `json:"evidence"`
 	Remedy   string        `json:"remedy,omitempty"`
-	Cause    session.Cause `json:"cause,omitempty"`    // of Session
+	Cause    session.Cause `json:"cause,omitempty"`    // of Session, or of the viewers
 	Session  string        `json:"session,omitempty"`  // the publisher that has the problem
 	Node     string        `json:"node,omitempty"`     // the one that is overloaded
 	Repaired bool          `json:"repaired,omitempty"` // viewers do not notice the problem
@@ -76,21 +76,27 @@ func judge(info sfu.RoomInfo, t total) Judgment {
 			return blameEncoder(p, t.Publishers[p.Session].Protocol, cause)
 		}
 	}
+	// One viewer's word counts only if there is no other.
+	if t.NotDecoding >= min(2, max(1, t.Viewers)) && t.NotDecoding*strugglingShare >= t.Viewers {
+		return blameDecoding(t.sessions)
+	}
 	if !t.awaitsEncoder && t.Struggling > 0 && t.Struggling*strugglingShare >= t.Viewers {
 		return blameViewers(t.sessions)
 	}
 	p, _ := mainPublication(info)
-	return Judgment{Verdict: Good, Evidence: describeGood(t.Publishers[p.Session].Cause, t.Viewers)}
+	return Judgment{Verdict: Good, Evidence: describeGood(t.Publishers[p.Session].Cause, t.sessions)}
 }
 
 // describeGood returns the evidence for a stream whose publisher's cause is no fault.
-func describeGood(cause session.Cause, viewers int) string {
+func describeGood(cause session.Cause, s sessions) string {
 	switch {
 	case cause == session.CauseSilent, cause == session.CauseNoVideo:
 		return "No new picture arrives. That is normal for a still screen; otherwise check the encoder."
 	case cause == session.CauseNoAudio:
 		return "The picture arrives on time, but the sound has stopped. That is normal for silence; otherwise check the encoder."
-	case viewers == 0:
+	case s.NotDecoding > 0:
+		return describeDecoding(s)
+	case s.Viewers == 0:
 		return "The stream arrives on time."
 	}
 	return "The stream arrives on time, and reaches its viewers."
@@ -133,13 +139,32 @@ func blameEncoder(p sfu.PublicationInfo, protocol string, cause session.Cause) J
 	return j
 }
 
-func blameViewers(s sessions) Judgment {
-	viewers := fmt.Sprint(s.Viewers, " viewers")
-	if s.Viewers == 1 {
-		viewers = "1 viewer"
+func countViewers(n int) string {
+	if n == 1 {
+		return "1 viewer"
 	}
+	return fmt.Sprint(n, " viewers")
+}
+
+func describeDecoding(s sessions) string {
+	return fmt.Sprintf("The stream arrives on time, but %d of %s cannot decode its video.", s.NotDecoding, countViewers(s.Viewers))
+}
+
+// blameDecoding never gives the verdict Encoder: the node does not decode, and one client may open many sessions.
+func blameDecoding(s sessions) Judgment {
 	j := Judgment{
-		Verdict: Viewers, Evidence: fmt.Sprintf("The stream arrives on time, but packets are lost on the way to %d of %s.", s.Struggling, viewers),
+		Verdict: Viewers, Cause: session.CauseDecodeFailed, Evidence: describeDecoding(s),
+		Remedy: "Their players probably lack a decoder for this format. H264 Baseline plays almost everywhere.",
+	}
+	if 2*s.NotDecoding > s.Viewers {
+		j.Remedy = "Play the room in another browser. If that fails too, the video is probably damaged: restart the encoder, or use another encoder or codec."
+	}
+	return j
+}
+
+func blameViewers(s sessions) Judgment {
+	j := Judgment{
+		Verdict: Viewers, Evidence: fmt.Sprintf("The stream arrives on time, but packets are lost on the way to %d of %s.", s.Struggling, countViewers(s.Viewers)),
 		Remedy: "Those viewers need a better connection. Transcoding gives them a smaller picture instead.",
 	}
 	if s.Struggling > 1 && 2*s.Struggling > s.Viewers {

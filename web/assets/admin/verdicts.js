@@ -8,7 +8,7 @@ export const VERDICTS = {
   offline: { label: 'Off air', tone: '' },
   encoder: { label: 'Encoder problem', tone: 'bad' },
   node: { label: 'Node overloaded', tone: 'bad' },
-  viewers: { label: 'Poor links to viewers', tone: 'bad' },
+  viewers: { label: 'Problems at viewers', tone: 'bad' },
 };
 
 /** The verdict `encoder` while viewers notice nothing. */
