@@ -240,16 +240,29 @@ function stats(m) {
     titleFor(null, null),
     titleFor(null, { packets: 9 }),
     titleFor({ packets: 9, framesReceived: 0, framesDecoded: 0, keyframeRequests: 2 }, null),
-    titleFor({ packets: 9, framesReceived: 5, framesDecoded: 0, keyframeRequests: 0 }, null),
+    titleFor({ packets: 9, framesReceived: 5, framesDecoded: 0, keyframeRequests: 7 }, null),
     titleFor({ packets: 9, framesReceived: 5, framesDecoded: 5, keyframeRequests: 0 }, null),
   ], [
     'This browser cannot play the video of this stream.',
     'Connected, but nothing arrives yet.',
     'Sound only.',
     'Waiting for a keyframe.',
-    'Video arrives, but this browser does not decode it.',
+    'Video arrives, but this browser cannot decode it.',
     'The picture is about to appear.',
   ]);
+  equal('only the gateway blames the keyframe interval',
+    /interval|rarely/.test(JSON.stringify(m.noticeForMissingVideo(partial({ video: { packets: 9, framesReceived: 0, framesDecoded: 0, keyframeRequests: 2 }, audio: null }), []))), false);
+
+  const start = { codec: 'AV1', packets: 0, framesReceived: 0, framesDecoded: 0, keyframeRequests: 0 };
+  /** @param {number} framesReceived @param {number} framesDecoded @param {number} keyframeRequests */
+  const failuresAfter = (framesReceived, framesDecoded, keyframeRequests) => m.countDecoderFailures(1, { ...start, framesReceived, framesDecoded, keyframeRequests }, start);
+  equal('decoder failures', {
+    nothingDecodes: failuresAfter(30, 0, 5),
+    onlyKeyframesDecode: failuresAfter(30, 1, 5),
+    loss: failuresAfter(0, 0, 5),
+    slowProcessor: failuresAfter(30, 10, 0),
+    recovery: failuresAfter(30, 28, 2),
+  }, { nothingDecodes: 2, onlyKeyframesDecode: 2, loss: 1, slowProcessor: 0, recovery: 0 });
 }
 
 /**

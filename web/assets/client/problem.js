@@ -228,7 +228,7 @@ export function noticeForStatus(status) {
 /** Causes that lie in the format of the video. */
 export const FORMAT_CAUSES = ['b-frames', 'codec-refused', 'profile-differs'];
 /** Causes for which a connected session shows no video, although HLS may. */
-export const NO_VIDEO_CAUSES = [...FORMAT_CAUSES, 'media-blocked', 'path-mtu'];
+export const NO_VIDEO_CAUSES = [...FORMAT_CAUSES, 'decode-failed', 'media-blocked', 'path-mtu'];
 
 /** The title of a notice for video that waiting will not bring. */
 export const UNPLAYABLE = 'This stream cannot be played.';

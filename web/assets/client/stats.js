@@ -210,6 +210,28 @@ function sentTrack(stat, layers, remoteInbound, list, before) {
 
 export const SOUND_ONLY = { title: 'Sound only.', detail: 'The publisher sends no video at the moment.', next: '' };
 
+/** @typedef {ReturnType<typeof trackCounts>} TrackCounts */
+
+/**
+ * Counts the polls in which the decoder has failed, since it last worked. It fails if it decodes none of the new
+ * frames, or few while it keeps requesting keyframes. Loss is no failure: a browser counts only frames that have all
+ * their references.
+ * @param {number} count the previous result @param {TrackCounts} now @param {TrackCounts} before at the previous poll
+ */
+export function countDecoderFailures(count, now, before) {
+  const arrived = now.framesReceived - before.framesReceived;
+  const decoded = now.framesDecoded - before.framesDecoded;
+  if (decoded === 0) return count + Number(arrived > 0);
+  return 2 * decoded < arrived && now.keyframeRequests - before.keyframeRequests > 1 ? count + 1 : 0;
+}
+
+/** @param {string | null} codec @returns {import('./problem.js').Notice} */
+export const noticeForUndecodedVideo = (codec) => ({
+  title: 'Video arrives, but this browser cannot decode it.',
+  detail: `The ${codec ?? 'video'} stream is damaged or encrypted, or its profile is not supported here.`,
+  next: codec === 'H264' ? 'Try another browser, or ask the publisher for the Baseline profile.' : OTHER_CODEC,
+});
+
 /**
  * Explains missing video from the receiver's statistics.
  * @param {ReturnType<typeof receivedCounts>} flow
@@ -229,18 +251,9 @@ export function noticeForMissingVideo(flow, rejected) {
     if (video.framesDecoded > 0) {
       return { title: 'The picture is about to appear.', detail: 'Frames are decoded but not shown yet.', next: 'If it stays dark, tap the picture.' };
     }
-    if (video.framesReceived > 0 && video.keyframeRequests === 0) {
-      return {
-        title: 'Video arrives, but this browser does not decode it.',
-        detail: `The codec is ${video.codec ?? 'unknown'}; its profile may not be supported here.`,
-        next: video.codec === 'H264' ? 'Try another browser, or ask the publisher for the Baseline profile.' : OTHER_CODEC,
-      };
-    }
-    return {
-      title: 'Waiting for a keyframe.',
-      detail: 'Video arrives, but playback can only start at a keyframe, and the publisher rarely sends one.',
-      next: 'Playback starts automatically. Publishers: set the keyframe interval to 2 seconds or less.',
-    };
+    // A browser counts frames only from a keyframe on. Without one, only the gateway knows if the publisher is to blame.
+    if (video.framesReceived > 0) return noticeForUndecodedVideo(video.codec);
+    return { title: 'Waiting for a keyframe.', detail: 'Video arrives, but playback can only start at a complete keyframe.', next: 'Playback starts automatically.' };
   }
   if (flow.audio && flow.audio.packets > 0) return SOUND_ONLY;
   return {

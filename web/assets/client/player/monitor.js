@@ -3,16 +3,18 @@
  * @module
  */
 /** @import { Notice, Problem } from '../problem.js' */
+/** @import { TrackCounts } from '../stats.js' */
 import { withRetry } from '../format.js';
 import { PAUSED } from '../layers.js';
 import { OFFLINE, STILL } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
-import { SOUND_ONLY, noticeForMissingVideo, receivedCounts } from '../stats.js';
+import { SOUND_ONLY, countDecoderFailures, noticeForMissingVideo, noticeForUndecodedVideo, receivedCounts } from '../stats.js';
 
 const FIRST_FRAME_TIMEOUT_MS = 3000; // explain why there is no video this long after connecting
 const EXPLAIN_MS = 2000;
 const POLL_MS = 1000;
 const STALL_POLLS = 2; // polls without a packet after which the stream counts as stalled
+const DECODER_FAILURES = 3; // polls in which the decoder must fail before the viewer is told
 
 const CONNECTING = { title: 'Connecting', detail: '', next: '' };
 const LOADING = { title: 'Waiting for the picture', detail: '', next: '' };
@@ -38,6 +40,9 @@ export class Monitor {
   #pollsWithoutMedia = 0;
   #pollsWithoutVideo = 0;
   #pollsWithoutAudio = 0;
+  /** @type {TrackCounts | null} */
+  #lastVideo = null;
+  #decoderFailures = 0;
   #diagnosing = false;
   #reported = ''; // what onChange last reported, as JSON
   phase = 'idle';
@@ -150,9 +155,11 @@ export class Monitor {
     const phase = this.phase;
     if (!this.#hasPlayed() || this.#isPaused()) {
       this.#pollsWithoutMedia = this.#pollsWithoutVideo = this.#pollsWithoutAudio = 0;
+      this.#lastVideo = null;
       return;
     }
-    const { packets, videoPackets } = await this.#progress();
+    const { packets, videoPackets, video } = await this.#progress();
+    const undecoded = this.#checkDecoding(video);
     this.#pollsWithoutVideo = videoPackets === this.#last.videoPackets ? this.#pollsWithoutVideo + 1 : 0;
     this.#pollsWithoutMedia = packets === this.#last.packets ? this.#pollsWithoutMedia + 1 : 0;
     const onlyVideo = !this.#player.hls && this.#pollsWithoutVideo === 0 && packets - videoPackets === this.#last.packets - this.#last.videoPackets;
@@ -161,8 +168,17 @@ export class Monitor {
     if (this.#player.state !== 'connected' || this.phase !== phase) return;
     const stalled = (this.#player.hls && BUFFERING) || (this.#isVideoOnly ? STILL : STALLED);
     if (this.#pollsWithoutMedia >= STALL_POLLS && phase === 'playing') this.#set('stalled', stalled);
+    else if (this.#pollsWithoutVideo === 0 && undecoded) this.#set('stalled', undecoded);
     else if (this.#pollsWithoutVideo === 0 && phase === 'stalled') this.#set('playing');
     if (this.#pollsWithoutVideo >= STALL_POLLS && this.#pollsWithoutVideo % STALL_POLLS === 0) await this.#explainStall();
+  }
+
+  /** Returns a notice if the decoder keeps failing. @param {TrackCounts | null} [video] */
+  #checkDecoding(video = null) {
+    const before = this.#lastVideo;
+    this.#lastVideo = document.hidden ? null : video; // a hidden tab may lose its decoder
+    this.#decoderFailures = video && before ? countDecoderFailures(this.#decoderFailures, video, before) : 0;
+    return video && this.#decoderFailures >= DECODER_FAILURES ? noticeForUndecodedVideo(video.codec) : null;
   }
 
   /** Returns counts that grow while media arrives. HLS has no packets, so the playback position stands in for them. */
@@ -171,7 +187,7 @@ export class Monitor {
     if (position !== undefined) return { packets: position, videoPackets: position };
     const flow = await this.#counts();
     const videoPackets = flow?.video?.packets ?? 0;
-    return { packets: videoPackets + (flow?.audio?.packets ?? 0), videoPackets };
+    return { packets: videoPackets + (flow?.audio?.packets ?? 0), videoPackets, video: flow?.video };
   }
 
   /** Shows the gateway's diagnosis of stalled video, even if audio continues. */
