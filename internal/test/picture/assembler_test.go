@@ -87,7 +87,7 @@ func depacketize(codec string, frame []*rtp.Packet) (units [][]byte, isKey bool,
 	case len(data) == 0 || !depacketizer.IsPartitionHead(frame[0].Payload):
 		return nil, false, errors.New("it has no first packet")
 	case codec == frames.VP8:
-		return [][]byte{data}, data[0]&1 == 0, nil
+		return [][]byte{data}, isVP8Keyframe(data), nil
 	case codec == frames.VP9:
 		const isPredicted = 0x40
 		return [][]byte{data}, frame[0].Payload[0]&isPredicted == 0, nil

@@ -24,6 +24,9 @@ const (
 	afterCut    = "after-cut" // of the canvas, and then of a clip that states no color
 )
 
+// extensionCodecs are those whose color Chromium states only in the header extension.
+var extensionCodecs = []string{frames.VP8, frames.VP9, frames.AV1}
+
 //go:embed testdata/page.js
 var pageScript string
 
@@ -35,7 +38,7 @@ func TestE2EChromium(t *testing.T) {
 			b.run(s.String(), func(b browser) { b.playClip(results, s) })
 		}
 	}
-	for _, codec := range []string{frames.VP8, frames.VP9, frames.AV1} {
+	for _, codec := range extensionCodecs {
 		b.run(codec+"-canvas", func(b browser) { b.playCanvas(results, codec) })
 	}
 }
@@ -101,6 +104,9 @@ func (b browser) awaitClip(viewer string, reference []grid, isClip func(grid) bo
 		seen := map[int]bool{}
 		for _, got := range slices.DeleteFunc(slices.Clone(shown), func(g grid) bool { return !isClip(g) }) {
 			n, difference := nearest(reference, got)
+			if difference > max(largest, tolerance) {
+				b.t.Logf("%s: got %v, want %v", viewer, got, reference[n])
+			}
 			seen[n] = true
 			largest = max(largest, difference)
 		}
@@ -126,7 +132,7 @@ func (b browser) playClip(results table, s scenario) {
 	results.add(b.t, s.codec, clipViewer, b.awaitClip(clipViewer, reference, func(grid) bool { return true }))
 }
 
-// playCanvas publishes from Chromium, which states the color of VP8, VP9 and AV1 only in the extension.
+// playCanvas publishes from Chromium. For extensionCodecs, it then cuts to a publisher that states no color.
 func (b browser) playCanvas(results table, codec string) {
 	const direct = "direct"
 	canvas := source(0).shown(color{}).rotated(180) // unlike any picture of a clip
@@ -140,6 +146,9 @@ func (b browser) playCanvas(results table, codec string) {
 	b.connect(b.edge, "/whep/"+room, "watch", canvasEdge)
 	for _, viewer := range []string{canvasLate, canvasEdge} {
 		results.add(b.t, codec, viewer, b.awaitStill(viewer).difference(want))
+	}
+	if !slices.Contains(extensionCodecs, codec) {
+		return
 	}
 
 	reference := b.cut(room, scenario{clip{codec, "plain", color{}}, aggregated, noAddition, 1200, color{}, oneByte, 0})

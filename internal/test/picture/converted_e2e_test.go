@@ -62,8 +62,13 @@ func (w world) convert(s scenario) (outputs []output, still grid) {
 	testwait.Eventually(t, "the room is live", func() bool { return w.origin.IsLive(room) })
 	v := watch(t, w.origin, room, codec, transcoded, oneByte)
 	testwait.Eventually(t, "the viewer has two seconds of video", func() bool {
-		outputs = []output{v.output()}
-		return len(outputs[0].pictures) >= 2*clipLength
+		o := v.output()
+		must(t, o.err)
+		if codec == frames.VP8 { // libvpx begins with a coarse quantizer
+			o.pictures = fromKeyframe(o.pictures[min(clipLength, len(o.pictures)):])
+		}
+		outputs = []output{o}
+		return len(o.pictures) >= 2*clipLength
 	})
 	if s.codec == frames.VP8 {
 		outputs = append(append(outputs, w.hls(room, codec)), w.dvr(room, codec)...)
@@ -76,6 +81,14 @@ func (w world) convert(s scenario) (outputs []output, still grid) {
 	})
 }
 
+// fromKeyframe returns the pictures of VP8 from the first keyframe on, or none.
+func fromKeyframe(pictures []picture) []picture {
+	for len(pictures) > 0 && !isVP8Keyframe(pictures[0].units[0]) {
+		pictures = pictures[1:]
+	}
+	return pictures
+}
+
 // largestDifference compares each picture with the nearest one of a reference, because a busy
 // transcoder may skip some. It ignores the black with which HLS fills a stall.
 func largestDifference(t *testing.T, reference, shown []grid) (largest int) {
@@ -84,8 +97,11 @@ func largestDifference(t *testing.T, reference, shown []grid) (largest int) {
 	if len(shown) == 0 {
 		t.Error("got no picture that is not black")
 	}
-	for _, got := range shown {
-		_, difference := nearest(reference, got)
+	for i, got := range shown {
+		n, difference := nearest(reference, got)
+		if difference > tolerance {
+			t.Logf("picture %d: got %v, want %v", i, got, reference[n])
+		}
 		largest = max(largest, difference)
 	}
 	return largest

@@ -28,10 +28,13 @@ func decode(t *testing.T, inputs ...input) (shown [][]grid) {
 	dir := t.TempDir()
 	args := []string{"-v", "error", "-xerror"}
 	for _, in := range inputs {
+		if in.rotation != 0 {
+			args = append(args, "-display_rotation", fmt.Sprint(-in.rotation)) // counterclockwise
+		}
 		args = append(args, "-threads", "1", "-i", in.path)
 	}
 	for i, in := range inputs {
-		filter := fmt.Sprintf("scale=%d:%[1]d:flags=neighbor+accurate_rnd+full_chroma_int", side)
+		filter := fmt.Sprintf("scale=%d:%[1]d:flags=area+accurate_rnd+full_chroma_int", side*cells)
 		if in.color != (color{}) {
 			matrix, sampleRange := in.color.ffmpegNames()
 			filter += ":in_color_matrix=" + matrix + ":in_range=" + sampleRange
@@ -41,18 +44,34 @@ func decode(t *testing.T, inputs ...input) (shown [][]grid) {
 	}
 	recordingtest.FFmpeg(t, args...)
 	shown = make([][]grid, len(inputs))
-	for i, in := range inputs {
+	for i := range inputs {
 		data, err := os.ReadFile(filepath.Join(dir, fmt.Sprint(i)))
 		must(t, err)
-		for rgb := range slices.Chunk(data, 3*side*side) {
-			var g grid
-			for k, value := range rgb {
-				g[k/3][k%3] = int(value)
-			}
-			shown[i] = append(shown[i], g.rotated(in.rotation))
+		for rgb := range slices.Chunk(data, 3*side*cells*side*cells) {
+			shown[i] = append(shown[i], averaged(rgb))
 		}
 	}
 	return shown
+}
+
+// cells is the side of a patch in the pictures that ffmpeg returns.
+const cells = 5
+
+// averaged returns the mean of each patch without its border, so that an encoder's noise does not count as color.
+func averaged(rgb []byte) (g grid) {
+	const inner = cells - 2
+	for i := range g {
+		for k := range g[i] {
+			sum := 0
+			for cell := range inner * inner {
+				x := i%side*cells + 1 + cell%inner
+				y := i/side*cells + 1 + cell/inner
+				sum += int(rgb[3*(y*side*cells+x)+k])
+			}
+			g[i][k] = (sum + inner*inner/2) / (inner * inner)
+		}
+	}
+	return g
 }
 
 // direct returns the input for a direct decode of the clip, with the stated color and rotation.

@@ -12,7 +12,7 @@ const (
 // pixel is Y, Cb and Cr, or red, green and blue.
 type pixel [3]int
 
-// grid is the pixel in the middle of each patch, row by row.
+// grid is the color in the middle of each patch, row by row.
 type grid [side * side]pixel
 
 // source returns the samples of picture n of every clip. The center has its number as brightness.

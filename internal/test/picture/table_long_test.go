@@ -81,11 +81,18 @@ func everyDisplay() (all []scenario) {
 }
 
 // conversions returns each color of each codec. The rotations take turns.
+//
+// A rendition gets the bitrate of its source. At the 25 kbit/s of a clip, libvpx's quantizer alone
+// changes a patch by up to 14, so H264, which becomes VP8, is padded to an ordinary bitrate.
 func conversions() (all []scenario) {
 	for _, c := range clips {
+		addition := noAddition
+		if c.codec == frames.H264 {
+			addition = paddingLast
+		}
 		for _, extension := range extensionsOf(c) {
 			if c.structure == "plain" && (extension == color{} || extension != c.color) {
-				all = append(all, scenario{c, separate, noAddition, 1200, extension, oneByte, rotations[len(all)%len(rotations)]})
+				all = append(all, scenario{c, separate, addition, 1200, extension, oneByte, rotations[len(all)%len(rotations)]})
 			}
 		}
 	}

@@ -28,6 +28,8 @@ const obuHasSize = 0x02
 
 func isH26x(codec string) bool { return codec == frames.H264 || codec == frames.H265 }
 
+func isVP8Keyframe(frame []byte) bool { return frame[0]&1 == 0 }
+
 func unitType(codec string, unit []byte) int {
 	switch codec {
 	case frames.H264:
