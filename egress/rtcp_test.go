@@ -111,7 +111,7 @@ func TestRTCPRefused(t *testing.T) {
 				if err := v.HandleRTCP(bytes.Clone(bad.datagram)); err == nil {
 					t.Errorf("%s: got no error", bad.name)
 				}
-				if got := v.Stats().Refused; got != refused {
+				if got := uint64(v.Stats().Refused); got != refused {
 					t.Errorf("%s: got %d refused, want %d", bad.name, got, refused)
 				}
 			}

@@ -229,8 +229,8 @@ type ViewerStats struct {
 	NACKs            uint64 // sequence numbers requested
 	UnsentNACKs      uint64 // the part of NACKs for packets that the source has not delivered either
 	KeyframeRequests uint64
-	Keyframes        uint64        // sent up to their last packet
-	Refused          uint64        // RTCP datagrams that could not be decrypted or parsed
+	Keyframes        uint32        // sent up to their last packet
+	Refused          uint32        // RTCP datagrams that could not be decrypted or parsed
 	LossFraction     float64       // video, of the latest receiver reports, 0 to 1
 	Lost             uint64        // cumulative over the streams, from receiver reports
 	Jitter           time.Duration // of the last video receiver report

@@ -36,7 +36,7 @@ type feedback struct{ requests, keyframes, nacks, lost, progress uint64 }
 // observe takes a viewer's counters about once a second, and reports whether its decoder fails.
 func (w *decodingWatch) observe(now time.Time, stats egress.ViewerStats) bool {
 	before := w.last
-	w.last = feedback{stats.KeyframeRequests, stats.Keyframes, stats.NACKs, stats.Lost, stats.Arrival.Progress}
+	w.last = feedback{stats.KeyframeRequests, uint64(stats.Keyframes), stats.NACKs, stats.Lost, stats.Arrival.Progress}
 	requests := float64(w.last.requests - before.requests)
 	isAsking := requests > 0 && (w.lastAt.IsZero() || 2*requests >= failingRate*now.Sub(w.lastAt).Seconds())
 	w.lastAt = now

@@ -35,7 +35,7 @@ func TestDecodingWatch(t *testing.T) {
 		for i, second := range strings.Fields(tt.seconds) {
 			count := func(event string) uint64 { return uint64(strings.Count(second, event)) }
 			stats.KeyframeRequests += uint64(second[0] - '0')
-			stats.Keyframes += count("k")
+			stats.Keyframes += uint32(count("k"))
 			stats.NACKs += count("n")
 			stats.Lost += count("l")
 			stats.Arrival.Progress += 1 - count("o")
