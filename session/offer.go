@@ -75,10 +75,9 @@ type ViewerSection struct {
 
 // IngestPlan describes how to configure a publisher's PeerConnection.
 type IngestPlan struct {
-	Offer      string  // the offer for pion: one codec per section, no candidates
-	Codecs     []Codec // the chosen codec of each section
-	Extensions []webrtc.RTPHeaderExtensionCapability
-	TWCC       bool // transport-cc was offered and is accepted
+	Offer  string  // the offer for pion: one codec per section, no candidates
+	Codecs []Codec // the chosen codec of each section
+	TWCC   bool    // transport-cc was offered and is accepted
 }
 
 // Fragment is a trickle ICE SDP fragment (RFC 8840).
@@ -145,7 +144,7 @@ func (o *Offer) PlanIngest() (*IngestPlan, error) {
 	if p == nil {
 		return nil, exportError(err)
 	}
-	return &IngestPlan{Offer: p.Offer, Codecs: exportCodecs(p.Codecs), Extensions: p.Extensions, TWCC: p.TWCC}, exportError(err)
+	return &IngestPlan{Offer: p.Offer, Codecs: exportCodecs(p.Codecs), TWCC: p.TWCC}, exportError(err)
 }
 
 // FinishIngest converts pion's answer to IngestPlan.Offer into the answer for the

@@ -51,7 +51,8 @@ func connect(t *testing.T, n fixture.Node, path string, pc *webrtc.PeerConnectio
 	colorLine := fmt.Sprintf("a=extmap:%d %s\r\n", ids.color, colorURI)
 	orientationLine := fmt.Sprintf("a=extmap:%d %s\r\n", ids.orientation, orientationURI)
 	_, answer := n.Post(t, path, "", offer.SDP+colorLine+orientationLine)
-	must(t, pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer.Body}))
+	forPion := strings.NewReplacer(colorLine, "", orientationLine, "").Replace(answer.Body) // it refuses the highest IDs
+	must(t, pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: forPion}))
 	testwait.Eventually(t, path+" is connected", func() bool { return pc.ConnectionState() == webrtc.PeerConnectionStateConnected })
 	if !strings.Contains(answer.Body, colorLine) {
 		ids.color = 0
@@ -81,7 +82,7 @@ func publish(t *testing.T, n fixture.Node, room string, s scenario) *publisher {
 	must(t, err)
 	ids := extensionIDs{color: 8, orientation: 13}
 	if s.form == highIDs {
-		ids = extensionIDs{color: 16, orientation: 200}
+		ids = extensionIDs{color: 16, orientation: 255}
 	}
 	ids = connect(t, n, "/whip/"+room, pc, ids)
 	return &publisher{packetizer: newPacketizer(s), t: t, track: track, ids: ids, units: s.pictures(t), sequence: 65500}

@@ -13,10 +13,10 @@ import (
 
 // IngestPlan describes how to configure a publisher's PeerConnection.
 type IngestPlan struct {
-	Offer      string  // the offer for pion: one codec per section, no candidates and no data channels
-	Codecs     []Codec // the chosen codec of each media section
-	Extensions []webrtc.RTPHeaderExtensionCapability
-	TWCC       bool // transport-cc was offered and is accepted
+	Offer      string        // the offer for pion: one codec per section, no candidates and no data channels
+	Codecs     []Codec       // the chosen codec of each media section
+	Extensions [][]Extension // the accepted header extensions of each media section
+	TWCC       bool          // transport-cc was offered and is accepted
 }
 
 // PlanIngest chooses one primary codec per section, so that the publisher cannot change
@@ -25,7 +25,7 @@ type IngestPlan struct {
 // Errors are *OfferError, except for marshalling failures.
 func (o *Offer) PlanIngest() (*IngestPlan, error) {
 	o = o.WithoutData()
-	plan := &IngestPlan{Codecs: make([]Codec, len(o.Sections))}
+	plan := &IngestPlan{Codecs: make([]Codec, len(o.Sections)), TWCC: o.ingestsTransportCC()}
 	owner := map[string]int{}
 	for i := range o.Sections {
 		s := &o.Sections[i]
@@ -43,20 +43,25 @@ func (o *Offer) PlanIngest() (*IngestPlan, error) {
 			owner[pt] = i
 		}
 		plan.Codecs[i] = c
-		plan.TWCC = plan.TWCC || slices.ContainsFunc(c.RTCPFeedback, isTransportCC)
-		for _, e := range answerExtensions(s.extensions, "recvonly") {
-			capability := webrtc.RTPHeaderExtensionCapability{URI: e.uri}
-			if !slices.Contains(plan.Extensions, capability) {
-				plan.Extensions = append(plan.Extensions, capability)
-			}
-		}
-	}
-	if !plan.TWCC { // libwebrtc falls to its lowest rate if numbered packets get no feedback
-		plan.Extensions = slices.DeleteFunc(plan.Extensions, func(e webrtc.RTPHeaderExtensionCapability) bool { return e.URI == uriTransportCC })
+		plan.Extensions = append(plan.Extensions, s.ingestExtensions(plan.TWCC))
 	}
 	var err error
 	plan.Offer, err = o.rewrite(plainCodecs(plan.Codecs))
 	return plan, err
+}
+
+// ingestsTransportCC reports whether a codec that PlanIngest chooses has transport-cc feedback.
+func (o *Offer) ingestsTransportCC() bool {
+	return slices.ContainsFunc(o.Sections, func(s Section) bool {
+		return len(s.Codecs) > 0 && slices.ContainsFunc(chooseCodec(s.Codecs).RTCPFeedback, isTransportCC)
+	})
+}
+
+// ingestExtensions returns the header extensions in the answer to a publisher's section.
+func (s *Section) ingestExtensions(transportCC bool) []Extension {
+	// libwebrtc falls to its lowest rate if numbered packets get no feedback.
+	isUnused := func(e Extension) bool { return e.uri == uriTransportCC && !transportCC }
+	return slices.DeleteFunc(answerExtensions(s.extensions, "recvonly"), isUnused)
 }
 
 // announcesSSRCs reports whether the section names the SSRC of every stream that it sends
@@ -97,7 +102,8 @@ func plainCodecs(codecs []Codec) []Codec {
 }
 
 // rewrite returns the offer with only the chosen codecs. It omits SSRCs and simulcast,
-// because pion receives no media and would keep a reader for each stream.
+// because pion receives no media and would keep a reader for each stream. It also omits header
+// extensions, whose highest IDs pion refuses.
 func (o *Offer) rewrite(codecs []Codec) (string, error) {
 	out := &sdp.SessionDescription{
 		Origin:           sdp.Origin{Username: "-", SessionID: 1, SessionVersion: 1, NetworkType: "IN", AddressType: "IP4", UnicastAddress: "127.0.0.1"},
@@ -118,10 +124,6 @@ func (o *Offer) rewrite(codecs []Codec) (string, error) {
 		m.WithValueAttribute("setup", o.Setup).WithPropertyAttribute("sendonly").WithPropertyAttribute("rtcp-mux")
 		if s.rsize {
 			m.WithPropertyAttribute("rtcp-rsize")
-		}
-		for _, e := range answerExtensions(s.extensions, "recvonly") {
-			e.direction = "" // pion does not support directions here
-			m.Attributes = append(m.Attributes, e.attribute())
 		}
 		codecs[i].describe(m)
 		out.WithMedia(m)
@@ -151,7 +153,7 @@ func (o *Offer) fingerprint() Fingerprint {
 }
 
 // FinishIngest converts pion's answer to IngestPlan.Offer into the answer for the
-// publisher. The credentials, fingerprint, DTLS role, payload types and extensions come
+// publisher. The credentials, fingerprint, DTLS role and payload types come
 // from pion's answer, restricted to what was offered. The candidates come from c, as do
 // the credentials and fingerprint if pion's answer has none.
 func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) {
@@ -173,6 +175,7 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 		if err != nil {
 			return nil, err
 		}
+		a.extensions = o.Sections[i].ingestExtensions(media.ingestsTransportCC())
 		body.sections[i], rest = a, rest[1:]
 	}
 	tagged := in.MediaDescriptions[media.group[0]]
@@ -196,7 +199,7 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 	return o.fitAnswer(c, &body)
 }
 
-// finish returns the codecs and extensions of s that pion accepted in m.
+// finish returns the codecs of s that pion accepted in m.
 func (s *Section) finish(m *sdp.MediaDescription) (*answerSection, error) {
 	if m.MediaName.Port.Value == 0 {
 		return nil, refuse(ProblemNoCommonCodec, "section %q cannot be received", s.MID)
@@ -218,12 +221,6 @@ func (s *Section) finish(m *sdp.MediaDescription) (*answerSection, error) {
 	if len(a.codecs) == 0 {
 		return nil, refuse(ProblemNoCommonCodec, "no codec of section %q can be received", s.MID)
 	}
-	agreed := parseExtensions(m.Attributes)
-	for _, e := range answerExtensions(s.extensions, "recvonly") {
-		if slices.ContainsFunc(agreed, func(g Extension) bool { return g.uri == e.uri && g.ID == e.ID }) {
-			a.extensions = append(a.extensions, e)
-		}
-	}
 	return a, nil
 }
 
@@ -240,24 +237,21 @@ func withoutSenderParameters(fmtp string) string {
 	return strings.Join(keep, ";")
 }
 
-// ParseIngestAnswer returns the ICE credentials in pion's answer and the accepted
-// header extensions of each section.
-func ParseIngestAnswer(answer string) (Credentials, [][]Extension, error) {
+// ParseIngestAnswer returns the ICE credentials in pion's answer.
+func ParseIngestAnswer(answer string) (Credentials, error) {
 	var parsed sdp.SessionDescription
 	if err := parsed.UnmarshalString(answer); err != nil {
-		return Credentials{}, nil, fmt.Errorf("session: read own answer: %w", err)
+		return Credentials{}, fmt.Errorf("session: read own answer: %w", err)
 	}
 	var own Credentials
-	extensions := make([][]Extension, len(parsed.MediaDescriptions))
-	for i, media := range parsed.MediaDescriptions {
+	for _, media := range parsed.MediaDescriptions {
 		if own.UFrag == "" {
 			own.UFrag, _ = media.Attribute("ice-ufrag")
 			own.Pwd, _ = media.Attribute("ice-pwd")
 		}
-		extensions[i] = parseExtensions(media.Attributes)
 	}
 	if own.UFrag == "" || own.Pwd == "" {
-		return own, nil, errors.New("session: own answer has no ICE credentials")
+		return own, errors.New("session: own answer has no ICE credentials")
 	}
-	return own, extensions, nil
+	return own, nil
 }

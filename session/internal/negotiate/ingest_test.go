@@ -36,13 +36,6 @@ func pionAnswers(t testing.TB, p *negotiate.IngestPlan) (string, error) {
 			}
 		}
 	}
-	for _, e := range p.Extensions {
-		for _, kind := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
-			if err := media.RegisterHeaderExtension(e, kind); err != nil {
-				return "", err
-			}
-		}
-	}
 	set := webrtc.SettingEngine{LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}}
 	set.SetLite(true)
 	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithSettingEngine(set), webrtc.WithInterceptorRegistry(&interceptor.Registry{})).
@@ -180,12 +173,12 @@ func TestIngestRoles(t *testing.T) {
 // The offer for pion contains only the attributes that were parsed.
 func TestIngestPlanOffer(t *testing.T) {
 	plan, _ := ingest(t, string(testdata(t, "offers/chromium-156-publish-h264.sdp")))
-	for _, part := range []string{"candidate", "red/", "rtcp-xr", "video-timing", "rtp-stream-id", "telephone-event", "msid-semantic", "a=rtcp:", "a=ssrc"} {
+	for _, part := range []string{"candidate", "red/", "rtcp-xr", "extmap", "telephone-event", "msid-semantic", "a=rtcp:", "a=ssrc"} {
 		if strings.Contains(plan.Offer, part) {
 			t.Errorf("the offer for pion has %q", part)
 		}
 	}
-	for _, part := range []string{"a=sendonly\r\n", "a=rtcp-rsize\r\n", "a=extmap:13 urn:3gpp:video-orientation\r\n"} {
+	for _, part := range []string{"a=sendonly\r\n", "a=rtcp-rsize\r\n"} {
 		if !strings.Contains(plan.Offer, part) {
 			t.Errorf("the offer for pion lacks %q", part)
 		}

@@ -85,8 +85,8 @@ func (g *PublisherGroup) settings() webrtc.SettingEngine {
 	return se
 }
 
-// newPeer creates the PeerConnection of one publisher. It registers only the codecs and
-// extensions of the plan, so that pion cannot answer with others. It has no
+// newPeer creates the PeerConnection of one publisher. It registers only the codecs
+// of the plan, so that pion cannot answer with others. It has no
 // interceptors: package sfu requests retransmissions, and Publisher sends reports and
 // transport-wide feedback.
 func (g *PublisherGroup) newPeer(plan *negotiate.IngestPlan) (*webrtc.PeerConnection, error) {
@@ -94,13 +94,6 @@ func (g *PublisherGroup) newPeer(plan *negotiate.IngestPlan) (*webrtc.PeerConnec
 	for _, c := range plan.Codecs {
 		if err := registerCodec(&me, c); err != nil {
 			return nil, err
-		}
-	}
-	for _, e := range plan.Extensions {
-		for _, kind := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
-			if err := me.RegisterHeaderExtension(e, kind, webrtc.RTPTransceiverDirectionRecvonly); err != nil {
-				return nil, fmt.Errorf("session: register extension %s: %w", e.URI, err)
-			}
 		}
 	}
 	api := webrtc.NewAPI(webrtc.WithMediaEngine(&me), webrtc.WithSettingEngine(g.settings()),

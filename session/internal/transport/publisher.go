@@ -69,11 +69,11 @@ func (p *Publisher) answer(o *negotiate.Offer, plan *negotiate.IngestPlan) ([]by
 	if err != nil {
 		return nil, err
 	}
-	own, extensions, err := negotiate.ParseIngestAnswer(pionAnswer)
+	own, err := negotiate.ParseIngestAnswer(pionAnswer)
 	if err != nil {
 		return nil, err
 	}
-	p.in.setExtensions(extensions, plan.TWCC)
+	p.in.setExtensions(plan.Extensions, plan.TWCC)
 	answer, err := o.FinishIngest(pionAnswer, p.group.cfg.answerConfig(own, p.peer))
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (p *Publisher) Restart(remote negotiate.Credentials) (negotiate.Credentials
 	if err != nil {
 		return negotiate.Credentials{}, err
 	}
-	own, _, err := negotiate.ParseIngestAnswer(answer)
+	own, err := negotiate.ParseIngestAnswer(answer)
 	if err != nil {
 		return negotiate.Credentials{}, err
 	}
