@@ -72,6 +72,9 @@ func TestCounterOfferIsAcceptedInPart(t *testing.T) {
 			case http.MethodPatch:
 				answer := string(must(io.ReadAll(r.Body)))
 				answers <- answer
+				if got := strings.Count(answer, "a=ice-ufrag:"); got != 4 {
+					t.Errorf("got credentials in %d sections, want them in all 4, as GStreamer does", got)
+				}
 				must(0, pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer}))
 				w.WriteHeader(http.StatusNoContent)
 			}

@@ -85,7 +85,7 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 			return nil, err
 		}
 	}
-	r, err := c.do(ctx, http.MethodPost, c.URL, "application/sdp", []byte(offer), nil)
+	r, err := c.do(ctx, http.MethodPost, c.URL, "application/sdp", []byte(withMuxOnly(offer)), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +112,11 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 		return nil, errors.Join(fmt.Errorf("session: apply the answer: %w", err), s.Close(ctx))
 	}
 	return s, nil
+}
+
+// withMuxOnly adds the attribute that WHIP and WHEP require and pion omits (RFC 9725 section 4.4.1).
+func withMuxOnly(description string) string {
+	return strings.ReplaceAll(description, "a=rtcp-mux\r\n", "a=rtcp-mux\r\na=rtcp-mux-only\r\n")
 }
 
 // newSession returns the session that the response to an offer describes, without its PeerConnection.

@@ -71,7 +71,7 @@ func (s *ClientSession) answer(ctx context.Context, offer *sdp.SessionDescriptio
 			return err
 		}
 	}
-	if text, err = withRejections(local, offer, wanted); err != nil {
+	if text, err = withRejections(withMuxOnly(local), offer, wanted); err != nil {
 		return err
 	}
 	header := http.Header{}
@@ -117,7 +117,7 @@ func withOnly(offer *sdp.SessionDescription, sections []*sdp.MediaDescription) *
 	first := *sections[0]
 	for _, a := range offer.MediaDescriptions[0].Attributes {
 		_, present := sections[0].Attribute(a.Key)
-		if !present && slices.Contains([]string{"candidate", "ice-ufrag", "ice-pwd", "fingerprint", "setup"}, a.Key) {
+		if !present && (a.Key == "candidate" || describesTransport(a)) {
 			first.Attributes = append(slices.Clip(first.Attributes), a)
 		}
 	}
@@ -137,6 +137,10 @@ func withOnly(offer *sdp.SessionDescription, sections []*sdp.MediaDescription) *
 	return &reduced
 }
 
+func describesTransport(a sdp.Attribute) bool {
+	return slices.Contains([]string{"ice-ufrag", "ice-pwd", "fingerprint", "setup"}, a.Key)
+}
+
 // withRejections returns the answer to a whole offer, given that to its wanted sections (WHEP section 4.3.4).
 func withRejections(partial string, offer *sdp.SessionDescription, wanted []*sdp.MediaDescription) ([]byte, error) {
 	var answer sdp.SessionDescription
@@ -145,17 +149,21 @@ func withRejections(partial string, offer *sdp.SessionDescription, wanted []*sdp
 	}
 	answered := answer.MediaDescriptions
 	answer.MediaDescriptions = nil
-	err := errNothingAccepted
+	accepted := slices.IndexFunc(answered, func(m *sdp.MediaDescription) bool { return m.MediaName.Port.Value != 0 })
+	if accepted < 0 {
+		return nil, errNothingAccepted
+	}
 	for _, offered := range offer.MediaDescriptions {
 		m := rejected(offered)
+		for _, a := range answered[accepted].Attributes {
+			if describesTransport(a) { // GStreamer refuses an answer that lacks them in any section
+				m.Attributes = append(m.Attributes, a)
+			}
+		}
 		if i := slices.Index(wanted, offered); i >= 0 && i < len(answered) && answered[i].MediaName.Port.Value != 0 {
 			m = answered[i]
-			err = nil
 		}
 		answer.MediaDescriptions = append(answer.MediaDescriptions, m)
-	}
-	if err != nil {
-		return nil, err
 	}
 	return answer.Marshal()
 }
