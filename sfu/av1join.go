@@ -1,6 +1,7 @@
 package sfu
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -107,8 +108,10 @@ func (t *Track) fill(last, e *joint) {
 	j := &t.joiner
 	begins, _ := bitstream.AV1Edges(e.Payload)
 	followsDroppedPadding := begins != last.awaitsNext
-	mustRemain := e.Key || len(e.Extensions) > 0 && !e.Marker
-	if followsDroppedPadding || mustRemain || len(last.Payload) >= j.size && !begins {
+	hasOwnExtensions := len(e.Extensions) > 0 && !e.Marker && !slices.EqualFunc(e.Extensions, last.Extensions, isSameExtension)
+	mustRemain := e.Key || hasOwnExtensions || bitstream.AV1BeginsLayer(e.Payload)
+	isFull := len(last.Payload) >= j.size && !begins
+	if followsDroppedPadding || mustRemain || isFull {
 		return
 	}
 	filled, rest := j.rewriter.Fill(last.Payload, e.Payload, j.size)
@@ -125,6 +128,10 @@ func (t *Track) fill(last, e *joint) {
 	if e.Marker {
 		j.short = 0
 	}
+}
+
+func isSameExtension(a, b egress.HeaderExtension) bool {
+	return a.Kind == b.Kind && bytes.Equal(a.Value, b.Value)
 }
 
 // replacePayload copies payload to p, which has not been forwarded.

@@ -210,6 +210,18 @@ func TestAV1PacketsAreFilled(t *testing.T) {
 	}
 }
 
+func TestAV1LayersKeepTheirPackets(t *testing.T) {
+	s := av1Syntax()
+	in := newStream(t, "AV1")
+	in.frame(0, s.aggregate(s.withHeaders(s.key)...)...)
+	lower, upper := []byte{6<<3 | 4, 0, 0x30, 1}, []byte{6<<3 | 4, 1 << 3, 0x30, 2}
+	in.frame(1, s.single(lower, upper)...)
+	got := in.live.packets()[1:]
+	if len(assembleLikeLibwebrtc(t, got)) != 1 || !bytes.Contains(got[0].Payload, lower) || !bytes.Contains(got[1].Payload, upper) {
+		t.Errorf("got %x and %x, want one frame with a packet for each layer", got[0].Payload, got[1].Payload)
+	}
+}
+
 // A packet that never arrives holds back only its neighbors, and no keyframe.
 func TestAV1JoinerOutlastsLoss(t *testing.T) {
 	s := av1Syntax()

@@ -32,6 +32,16 @@ func av1Elements(payload []byte) iter.Seq[[]byte] {
 	}
 }
 
+// AV1BeginsLayer reports whether a payload, which must not be empty, begins with an OBU that names
+// its layer. A packet must not mix layers (AV1 RTP specification section 5).
+func AV1BeginsLayer(payload []byte) bool {
+	const extended = 0x04
+	for element := range av1Elements(payload) {
+		return payload[0]&av1Continues == 0 && len(element) > 0 && element[0]&extended != 0
+	}
+	return false
+}
+
 // av1LengthSize is the size of every length that av1Writer writes, so that an element can grow.
 const av1LengthSize = 2
 
