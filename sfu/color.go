@@ -5,10 +5,11 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// statedColor is the last color-space extension of a publisher.
+// statedColor is what a publisher last said about its color.
 type statedColor struct {
-	value     []byte
-	timestamp uint32 // of its picture
+	value     []byte          // of the color-space extension
+	timestamp uint32          // of its picture
+	inSPS     bitstream.Color // only for H264
 }
 
 // stateColor adds the color-space extension to a video packet that lacks it, where receivers
@@ -16,7 +17,8 @@ type statedColor struct {
 // video may be that of any layer, and keeps it for the following frames. The track's lock must be held.
 func (t *Track) stateColor(p *egress.Packet, endsLayer bool) {
 	if own := p.Extension(egress.ExtensionColorSpace); own != nil {
-		t.color = statedColor{value: own, timestamp: p.Timestamp}
+		t.color.value = own
+		t.color.timestamp = p.Timestamp
 		return
 	}
 	if !p.Marker && !endsLayer {
@@ -38,17 +40,20 @@ func (t *Track) stateColor(p *egress.Packet, endsLayer bool) {
 	p.Extensions = t.slab.elements(all[:n+1])
 }
 
-// impliedColor returns the extension that says what a decoder assumes without one, or nil if
-// none is needed. A viewer may come from a publisher that stated its color, and libwebrtc
-// forgets that at a keyframe only if the last packet shows it to be one. Those of VP8 and AV1 do not.
+// impliedColor returns the extension that says what a new decoder assumes without one, or nil if
+// none is needed. A viewer may come from a publisher that stated its color. libwebrtc forgets that
+// at a keyframe only if the last packet shows it to be one, which those of VP8 and AV1 do not.
+// Chromium's decoder of H264 keeps what an earlier SPS described.
 func (t *Track) impliedColor() []byte {
 	color := bitstream.Color{Primaries: bitstream.Unspecified, Transfer: bitstream.Unspecified, Matrix: bitstream.Unspecified}
-	switch t.codec {
-	case bitstream.VP8:
-	case bitstream.AV1:
+	switch {
+	case t.codec == bitstream.VP8:
+	case t.codec == bitstream.AV1:
 		if stated, ok := t.scanner.AV1Color(); ok {
 			color = stated
 		}
+	case t.color.inSPS.Matrix == bitstream.Unspecified:
+		color = t.color.inSPS
 	default:
 		return nil
 	}

@@ -61,7 +61,7 @@ func TestColorEndsEveryLayer(t *testing.T) {
 
 // libwebrtc would keep the color of the publisher that a viewer had before.
 func TestKeyframeWithoutColorResetsIt(t *testing.T) {
-	av1, h264 := av1Syntax(), h264Syntax()
+	av1, h264, h265 := av1Syntax(), h264Syntax(), h265Syntax()
 	for _, tt := range []struct {
 		codec string
 		key   []byte
@@ -69,7 +69,8 @@ func TestKeyframeWithoutColorResetsIt(t *testing.T) {
 	}{
 		{"VP8", vp8Key, "[02020200]"},
 		{"AV1", av1.aggregate(av1.withHeaders(av1.key)...)[0], "[02020210]"},
-		{"H264", h264.aggregate(h264.withHeaders(h264.key)...)[0], "[]"},
+		{"H264", h264.aggregate(h264.withHeaders(h264.key)...)[0], "[02020210]"},
+		{"H265", h265.aggregate(h265.withHeaders(h265.key)...)[0], "[]"},
 	} {
 		in := newStream(t, tt.codec)
 		in.putColored(t, 0, true, tt.key, "\x01\x01\x01\x20")

@@ -113,6 +113,7 @@ func (t *Track) readParameterSets(sets *bitstream.NALs) {
 		return
 	}
 	t.diagnostics.sps = sps
+	t.color.inSPS = bitstream.SPSColor(t.codec, sps)
 	t.order.setSPS(sps)
 	t.recordProfile(sps)
 	t.diagnostics.profileMismatch.Store(t.order.known && hasUnannouncedProfile(&t.order.sps, announcedH264Profile(t.cfg.Codec.SDPFmtpLine)))

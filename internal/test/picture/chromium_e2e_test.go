@@ -132,7 +132,7 @@ func (b browser) playClip(results table, s scenario) {
 	results.add(b.t, s.codec, clipViewer, b.awaitClip(clipViewer, reference, func(grid) bool { return true }))
 }
 
-// playCanvas publishes from Chromium. For extensionCodecs, it then cuts to a publisher that states no color.
+// playCanvas publishes from Chromium, and then cuts to a publisher that states no color.
 func (b browser) playCanvas(results table, codec string) {
 	const direct = "direct"
 	canvas := source(0).shown(color{}).rotated(180) // unlike any picture of a clip
@@ -146,9 +146,6 @@ func (b browser) playCanvas(results table, codec string) {
 	b.connect(b.edge, "/whep/"+room, "watch", canvasEdge)
 	for _, viewer := range []string{canvasLate, canvasEdge} {
 		results.add(b.t, codec, viewer, b.awaitStill(viewer).difference(want))
-	}
-	if !slices.Contains(extensionCodecs, codec) {
-		return
 	}
 
 	reference := b.cut(room, scenario{clip{codec, "plain", color{}}, aggregated, noAddition, 1200, color{}, oneByte, 0})
