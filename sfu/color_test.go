@@ -17,7 +17,7 @@ func (s *stream) putColored(t *testing.T, timestamp uint32, marker bool, payload
 	const id = 200
 	s.forwarded[id] = egress.ExtensionColorSpace
 	s.seq++
-	p := rtp.Packet{Header: rtp.Header{Version: 2, Marker: marker, SequenceNumber: s.seq, Timestamp: timestamp}, Payload: payload}
+	p := rtp.Packet{Version: 2, Marker: marker, SequenceNumber: s.seq, Timestamp: timestamp, Payload: payload}
 	if color != "" {
 		p.Extension = true
 		p.ExtensionProfile = twoByteProfile

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	gosrt "github.com/datarhei/gosrt"
+	"github.com/datarhei/gosrt/packet"
 
 	"github.com/sluicemedia/sluice/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/bridge/ts"
@@ -65,7 +66,7 @@ func TestPushToGosrt(t *testing.T) {
 	go func() {
 		for r, err := l.Accept2(); err == nil; r, err = l.Accept2() {
 			if r.StreamId() != "right" || r.SetPassphrase(passphrase) != nil {
-				r.Reject(gosrt.REJX_UNAUTHORIZED)
+				r.Reject(packet.REJX_UNAUTHORIZED)
 			} else {
 				conns <- must(r.Accept())
 			}

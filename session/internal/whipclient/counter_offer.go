@@ -121,17 +121,17 @@ func withOnly(offer *sdp.SessionDescription, sections []*sdp.MediaDescription) *
 			first.Attributes = append(slices.Clip(first.Attributes), a)
 		}
 	}
-	group := "BUNDLE"
+	group := []string{"BUNDLE"}
 	for _, m := range sections {
 		mid, _ := m.Attribute("mid")
-		group += " " + mid
+		group = append(group, mid)
 	}
 	reduced := *offer
 	reduced.MediaDescriptions = append([]*sdp.MediaDescription{&first}, sections[1:]...)
 	reduced.Attributes = slices.Clone(offer.Attributes)
 	for i, a := range reduced.Attributes {
 		if a.Key == "group" && strings.HasPrefix(a.Value, "BUNDLE") {
-			reduced.Attributes[i].Value = group
+			reduced.Attributes[i].Value = strings.Join(group, " ")
 		}
 	}
 	return &reduced
