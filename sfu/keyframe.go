@@ -38,7 +38,7 @@ func (t *Track) startsKeyframe(p *egress.Packet, c *bitstream.Content) bool {
 		return p.Seq < t.keySeq && !c.Continues
 	case !c.Intra, t.hasKey && p.Seq < t.keySeq:
 		return false
-	case c.Continues: // the first fragment is missing, but the parameter sets can begin the frame
+	case c.Continues: // the picture's start is missing, but the parameter sets can begin the frame
 		return t.params.cameWith(p.Timestamp) && t.firstHeld(p) != nil
 	case t.codec == bitstream.AV1: // it needs a sequence header, which may be late
 		return t.params.cameWith(p.Timestamp) || p.Seq < t.newest || !t.hasPredecessor(cmp.Or(t.firstHeld(p), p))

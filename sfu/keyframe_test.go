@@ -103,6 +103,24 @@ func TestKeyframeWithALatePacket(t *testing.T) {
 	})
 }
 
+// libwebrtc would take parameter sets that are inserted before a later slice for the start of the picture.
+func TestLaterSlicesStartNoKeyframe(t *testing.T) {
+	h264, h265 := h264Syntax(), h265Syntax()
+	for later, s := range map[string]syntax{"\x65\x41\x84": h264, string(h265NAL(19, "0 0 1 011 0101 0101")): h265} {
+		for _, pack := range []func(...[]byte) [][]byte{s.single, s.aggregate, s.fragmented} {
+			in := newStream(t, s.codec)
+			in.frame(1, s.aggregate(s.withHeaders(s.key)...)...)
+			in.seq += 2
+			in.frame(2, slices.Concat(pack([]byte(later)), pack([]byte(later)))...)
+			in.put(2, 2, false, s.aggregate(s.sets...)[0])
+			in.put(3, 2, false, s.key)
+			if got := in.joined(); len(got) != int(in.seq)-1 || keys(got[:1]) != "2@2K" {
+				t.Errorf("%s: got %s, want the %d packets that were sent, from 2@2K", s.codec, outline(got), in.seq-1)
+			}
+		}
+	}
+}
+
 func TestKeyframeTypes(t *testing.T) {
 	h264, h265, av1 := h264Syntax(), h265Syntax(), av1Syntax()
 	for _, tt := range []struct {

@@ -185,7 +185,7 @@ func TestParameterSetsAreRepeated(t *testing.T) {
 func testParameterSetsAreRepeated(t *testing.T) {
 	rs, p, v := newLiveTrack(t, TrackConfig{Kind: "video", Codec: h264, SSRC: 7})
 	p.src.write(datagram(101, 2000, []byte("\x41d")))
-	p.src.write(datagram(103, 3000, []byte("\x7c\x85i"))) // IDR, two fragments
+	p.src.write(datagram(103, 3000, []byte("\x7c\x85\x88"))) // IDR, two fragments
 	p.src.write(datagram(104, 3000, []byte("\x7c\x45i")))
 	p.src.write(datagram(102, 2500, []byte("\x41d"))) // late, from before
 	p.src.write(datagram(105, 4000, []byte("\x41d")))

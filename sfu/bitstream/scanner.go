@@ -18,7 +18,8 @@ type Content struct {
 	// the sequence header. Intra is set, for every codec, by the picture data of a keyframe.
 	NALs
 	Part Part
-	// Continues is set if the packet is a later fragment of an H264 or H265 NAL unit.
+	// Continues is set if the packet is a later fragment of an H264 or H265 NAL unit, or begins
+	// with a keyframe's slice other than the first.
 	Continues bool
 	// Recovery is set if an H264 SEI NAL unit in the packet begins with a recovery point.
 	Recovery bool
@@ -120,8 +121,9 @@ func (s *Scanner) aggregate(c *Content, b []byte) {
 // fragment reads a piece of the NAL unit that has the given header.
 func (s *Scanner) fragment(c *Content, header []byte, flags byte, piece []byte) {
 	const start, end = 0x80, 0x40
-	c.Continues = flags&start == 0
-	switch set := s.classify(c, header); {
+	set := s.classify(c, header)
+	c.Continues = flags&start == 0 || c.Intra && isLaterSlice(piece)
+	switch {
 	case !set, c.Continues && len(s.unit) == 0, len(s.unit)+len(piece) > maxFragmentedSet:
 		s.unit = s.unit[:0]
 		return
@@ -137,7 +139,12 @@ func (s *Scanner) fragment(c *Content, header []byte, flags byte, piece []byte) 
 
 func (s *Scanner) whole(c *Content, nal []byte) {
 	const sei, recoveryPoint = 6, 6 // H.264 table 7-1 and section D.1.1
+	isFirst := c.Part != Picture && c.SPS == nil
 	switch set := s.classify(c, nal); {
+	case isFirst && c.Intra && s.Codec == H264:
+		c.Continues = isLaterSlice(nal[1:])
+	case isFirst && c.Intra:
+		c.Continues = isLaterSlice(nal[2:])
 	case set && s.Codec == H264:
 		c.h264(nal)
 	case set:
@@ -146,6 +153,10 @@ func (s *Scanner) whole(c *Content, nal []byte) {
 		c.Recovery = true
 	}
 }
+
+// isLaterSlice reads the first bit of a slice header, which is 1 at the start of a picture:
+// first_mb_in_slice is 0 (H.264 section 7.3.3), or first_slice_segment_in_pic_flag is set (H.265 section 7.3.6.1).
+func isLaterSlice(header []byte) bool { return len(header) > 0 && header[0]&0x80 == 0 }
 
 // classify adds a NAL unit's type to c and reports whether the unit is a parameter set
 // (H.264 table 7-1, H.265 table 7-1).
