@@ -257,7 +257,7 @@ func (t *Track) forwardJoint(e joint) {
 		t.replacePayload(e.Packet, t.joiner.rewriter.Join(e.Payload, e.toPrevious, e.toNext))
 	}
 	if len(e.Payload) > 0 {
-		bitstream.SetAV1NewSequence(e.Payload, e.Key)
+		bitstream.SetAV1NewSequence(e.Payload, e.Key || t.hasKey && t.keyTime == e.Timestamp)
 	}
 	t.forward(e.Packet)
 }

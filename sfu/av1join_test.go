@@ -170,7 +170,7 @@ func TestAV1PlaysHoweverPacketsDivideIt(t *testing.T) {
 		got := assembleLikeLibwebrtc(t, in.live.packets())
 		for n, obus := range sent[:pictures] {
 			isWhole := n < len(got) && got[n].marker && slices.EqualFunc(got[n].obus, withoutPadding(obus), bytes.Equal)
-			if !isWhole || n%keyInterval == 0 && !got[n].key {
+			if !isWhole || got[n].key != (n%keyInterval == 0) {
 				t.Fatalf("seed %d: frame %d is not the whole picture: %s", seed, n, outline(in.live.packets()))
 			}
 		}

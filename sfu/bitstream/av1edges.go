@@ -133,13 +133,11 @@ func (r *AV1Rewriter) Fill(a, b []byte, size int) (filled, rest []byte) {
 	return first.b, second.b
 }
 
-// SetAV1NewSequence changes the N bit of an AV1 payload, which must not be empty. libwebrtc
-// recognizes a keyframe by it, and discards a packet that has it and continues an OBU.
-func SetAV1NewSequence(payload []byte, startsKeyframe bool) {
-	switch {
-	case payload[0]&av1Continues != 0:
-		payload[0] &^= av1NewSequence
-	case startsKeyframe:
+// SetAV1NewSequence sets the N bit of an AV1 payload, which must not be empty, only if it begins a
+// keyframe. libwebrtc starts to decode at every packet with that bit.
+func SetAV1NewSequence(payload []byte, inKeyframe bool) {
+	payload[0] &^= av1NewSequence
+	if inKeyframe && payload[0]&av1Continues == 0 {
 		payload[0] |= av1NewSequence
 	}
 }
