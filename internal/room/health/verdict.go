@@ -157,7 +157,7 @@ func blameDecoding(s sessions) Judgment {
 		Remedy: "Their players probably lack a decoder for this format. H264 Baseline plays almost everywhere.",
 	}
 	if 2*s.NotDecoding > s.Viewers {
-		j.Remedy = "Play the room in another browser. If that fails too, the video is probably damaged: restart the encoder, or use another encoder or codec."
+		j.Remedy = "Play the room in another browser. If that fails too, the video is probably damaged or has 10 bits: restart the encoder with 8 bits, or use another encoder or codec."
 	}
 	return j
 }
