@@ -66,9 +66,13 @@ func (j *joiner) last(p *egress.Packet) *joint {
 	return nil
 }
 
-// pass forwards a packet that is not a held header, or holds it in the joiner. It reports whether
+// pass forwards a packet that is not a held header, or holds it in the joiner or in lateSets. It reports whether
 // the joiner has released the start of a keyframe. c is nil for a packet that was a held header.
 func (t *Track) pass(p *egress.Packet, c *bitstream.Content) (key bool) {
+	if t.lateSets.has(p.Seq) {
+		t.advance(p.Seq)
+		return false
+	}
 	if t.codec != bitstream.AV1 || t.scanner.IsOpaque() {
 		t.forward(p)
 		return false

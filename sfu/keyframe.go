@@ -18,6 +18,9 @@ func (t *Track) prepare(p *egress.Packet, c *bitstream.Content, wire uint64) (ke
 	if t.hold(p, c) {
 		return false, false
 	}
+	if c.Part == bitstream.Picture {
+		defer func() { t.params.pictures++ }()
+	}
 	if !t.startsKeyframe(p, c) {
 		if t.isRecoveryPoint(p, c) {
 			cmp.Or(t.firstHeld(p), p).Key = true
@@ -72,6 +75,10 @@ func (t *Track) markKeyframe(p *egress.Packet, c *bitstream.Content, wire uint64
 	if before, _ := h.find(p.Seq); c.Intra && p.Seq > t.newest && before == len(h.held) && !t.numbered {
 		if sets := t.params.missing(p.Timestamp); sets != nil {
 			repeated := &egress.Packet{Seq: p.Seq, Timestamp: p.Timestamp, Payload: sets, Arrived: p.Arrived}
+			span := p.Seq - t.newest - 1
+			if followsGap := t.hasKey && span > uint64(len(h.held)); followsGap && t.lateSets.inserted == nil {
+				t.lateSets = lateSets{inserted: repeated, slice: p, from: wire - span, to: wire}
+			}
 			h.held = append(h.held, heldPacket{Packet: repeated})
 			t.inserted.insert(wire)
 			p.Seq++

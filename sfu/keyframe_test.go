@@ -1,6 +1,7 @@
 package sfu
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -166,4 +167,79 @@ func TestRepeatedSetsFollowTheDelimiter(t *testing.T) {
 			t.Errorf("%s: got the sets %x, want %x", s.codec, got[1].Payload, want)
 		}
 	}
+}
+
+// The missing packet may hold new parameter sets, which the stored ones must not follow.
+func TestKeyframeWaitsForLateParameterSets(t *testing.T) {
+	s := h264Syntax()
+	changed := s.aggregate(s.sets[0], []byte("\x68\xce\x3c\x90"))[0]
+	for _, tt := range []struct {
+		name string
+		late []byte
+		sets []byte
+		want string
+	}{
+		{"repaired", changed, changed, "1@1KM 5@2M 2@2K 3@2K 4@2 6@3M"},
+		{"lost", nil, s.aggregate(s.sets...)[0], "1@1KM 5@2M 6@3M 3@2K 4@2"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			in := newStream(t, s.codec)
+			in.frame(1, s.aggregate(s.withHeaders(s.key)...)...)
+			in.seq++
+			in.frame(2, s.fragmented(s.key)...)
+			if tt.late != nil {
+				in.put(2, 2, false, tt.late)
+			}
+			time.Sleep(maxNACKAge)
+			in.frame(3, s.delta)
+			inserted := in.Packet(in.newest - 3).Payload
+			if got := outline(in.live.packets()); got != tt.want || !bytes.Equal(inserted[1:], tt.sets[1:]) {
+				t.Errorf("%s: got %s with the sets %x, want %s with %x", tt.name, got, inserted, tt.want, tt.sets)
+			}
+		})
+	}
+}
+
+func TestEveryPPSIsRepeated(t *testing.T) {
+	s := h264Syntax()
+	sps, first, second, third := s.sets[0], s.sets[1], []byte("\x68\x53\x8f\x20"), []byte("\x68\x73\x8f\x20")
+	for _, tt := range []struct {
+		name   string
+		frames [][][]byte // the last is a keyframe
+		want   [][]byte   // inserted before it
+	}{
+		{"sent once", [][][]byte{{sps, first, second, s.key}, {s.key}}, [][]byte{sps, first, second}},
+		{"one with a later frame", [][][]byte{{sps, first, s.key}, {second, s.delta}, {sps, first, s.key}}, [][]byte{sps, second, first}},
+		{"always sent", [][][]byte{{sps, first, second, s.key}, {sps, first, second, s.key}}, nil},
+		{"a new ID for each keyframe", [][][]byte{{sps, first, s.key}, {sps, second, s.key}, {sps, third, s.key}}, nil},
+	} {
+		for _, pack := range []func(...[]byte) [][]byte{s.single, s.aggregate} {
+			in := newStream(t, s.codec)
+			var sent [][]byte
+			for n, units := range tt.frames {
+				sent = pack(units...)
+				in.frame(uint32(n), sent...)
+			}
+			if tt.want != nil {
+				inserted := append([]byte{0x78}, s.aggregate(tt.want...)[0][1:]...)
+				sent = slices.Insert(slices.Clone(sent), len(sent)-1, inserted)
+			}
+			got := in.joined()
+			if !slices.EqualFunc(got, sent, func(p *egress.Packet, want []byte) bool { return bytes.Equal(p.Payload, want) }) {
+				t.Errorf("%s: got %s, want the payloads %x", tt.name, outline(got), sent)
+			}
+		}
+	}
+}
+
+func TestKeyframesWithoutParameterSetsAnswerNoRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := &stream{Track: encodeAs(t, newRooms(t, Config{}), h264).track}
+		for n := range uint32(10) {
+			in.frame(n*90000, h264Syntax().key)
+			in.claim.Diagnose(time.Now())
+			time.Sleep(time.Second)
+		}
+		wantTrouble(t, "publisher", in.claim.Diagnose(time.Now()), NoKeyframe)
+	})
 }

@@ -1,7 +1,9 @@
 package sfu
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/pion/webrtc/v4"
 
@@ -13,9 +15,24 @@ import (
 type parameterSets struct {
 	codec         bitstream.Codec
 	vps, sps, pps []byte
-	timestamp     uint32 // of the frame that sps arrived with
-	inBand        bool   // timestamp is valid
+	allPPS        []storedPPS // one for each ID, the oldest first
+	pictures      uint64      // counts the packets of picture data, which separate groups of sets
+	spsAt         uint64      // the value of pictures when sps arrived
+	timestamp     uint32      // of the frame that sps arrived with
+	inBand        bool        // timestamp is valid
 }
+
+type storedPPS struct {
+	nal []byte
+	id  uint32
+	at  uint64 // like parameterSets.spsAt
+	// followsSPS marks a set that the next one after an SPS replaces, whatever its ID. Some
+	// encoders choose new IDs for each keyframe.
+	followsSPS bool
+}
+
+// maxPPS limits the picture parameter sets that are kept.
+const maxPPS = 16
 
 // maxParameterSets limits the size in bytes of the parameter sets in an inserted
 // packet, so that it is no larger than other packets.
@@ -33,6 +50,7 @@ func (p *parameterSets) fromSDP(c webrtc.RTPCodecCapability) {
 			s = bitstream.ScanH264(nal)
 		}
 		p.store(&s)
+		p.pictures++ // they precede no keyframe
 	}
 }
 
@@ -50,11 +68,33 @@ func (p *parameterSets) store(s *bitstream.NALs) {
 		p.vps = s.VPS
 	}
 	if s.SPS != nil {
+		if !bytes.Equal(s.SPS, p.sps) {
+			for i := range p.allPPS {
+				p.allPPS[i].followsSPS = true
+			}
+		}
 		p.sps = s.SPS
+		p.spsAt = p.pictures
+	}
+	for _, pps := range s.EarlierPPS {
+		p.storePPS(pps)
 	}
 	if s.PPS != nil {
-		p.pps = s.PPS
+		p.storePPS(s.PPS)
 	}
+}
+
+func (p *parameterSets) storePPS(nal []byte) {
+	added := storedPPS{nal: nal, id: bitstream.PPSID(p.codec, nal), at: p.pictures, followsSPS: p.spsAt == p.pictures}
+	p.allPPS = slices.DeleteFunc(p.allPPS, func(old storedPPS) bool {
+		isReplaced := added.followsSPS && old.followsSPS && old.at != added.at
+		return old.id == added.id || isReplaced
+	})
+	if len(p.allPPS) == maxPPS {
+		p.allPPS = slices.Delete(p.allPPS, 0, 1)
+	}
+	p.allPPS = append(p.allPPS, added)
+	p.pps = nal
 }
 
 // known reports whether the parameter sets needed to decode a keyframe have been
@@ -66,25 +106,38 @@ func (p *parameterSets) known() bool {
 // cameWith reports whether the last SPS was sent with the frame of that timestamp.
 func (p *parameterSets) cameWith(timestamp uint32) bool { return p.inBand && p.timestamp == timestamp }
 
-// missing returns an aggregation packet with all parameter sets if the frame of that
-// timestamp arrived without them. It returns nil if the frame had them, or if they are
-// unknown or too large.
+// missing returns the result of packet if the frame of that timestamp arrived without some of the
+// parameter sets, and otherwise nil.
 func (p *parameterSets) missing(timestamp uint32) []byte {
-	if p.cameWith(timestamp) || p.sps == nil || p.pps == nil {
+	lacksPPS := slices.ContainsFunc(p.allPPS, func(pps storedPPS) bool { return pps.at != p.pictures })
+	if p.cameWith(timestamp) && !lacksPPS {
+		return nil
+	}
+	return p.packet()
+}
+
+// packet returns an aggregation packet with all parameter sets, or nil if they are unknown or too large.
+func (p *parameterSets) packet() []byte {
+	if p.sps == nil || p.pps == nil {
 		return nil
 	}
 	var head []byte
-	sets := [][]byte{p.sps, p.pps}
+	sets := [][]byte{p.sps}
 	switch {
 	case p.codec == bitstream.H264:
 		head = []byte{p.sps[0]&0x60 | 24}
 	case p.codec == bitstream.H265 && p.vps != nil:
 		head = []byte{48 << 1, 1} // layer 0, temporal id 0
-		sets = [][]byte{p.vps, p.sps, p.pps}
+		sets = [][]byte{p.vps, p.sps}
 	default:
 		return nil
 	}
-	if len(p.vps)+len(p.sps)+len(p.pps) > maxParameterSets {
+	size := len(p.vps) + len(p.sps)
+	for _, pps := range p.allPPS {
+		sets = append(sets, pps.nal)
+		size += len(pps.nal)
+	}
+	if size > maxParameterSets {
 		return nil
 	}
 	for _, set := range sets {

@@ -19,7 +19,7 @@ func TestParameterSets(t *testing.T) {
 	if got := p.missing(1); !bytes.Equal(got, want) {
 		t.Errorf("from the SDP: got % x, want % x", got, want)
 	}
-	p.observe(&bitstream.NALs{SPS: []byte("\x67s")}, 7)
+	p.observe(&bitstream.NALs{SPS: []byte("\x67s"), PPS: p.pps}, 7)
 	if p.missing(7) != nil {
 		t.Error("got a repeat of sets that came with the frame")
 	}

@@ -127,6 +127,7 @@ type Track struct {
 	scanner         bitstream.Scanner
 	headers         headerBuffer
 	joiner          joiner
+	lateSets        lateSets
 	params          parameterSets // changed under the track's lock, for ParameterSets
 	order           reorderDetector
 	h265Order       bitstream.H265Order
@@ -300,11 +301,12 @@ func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 		content = t.scanner.Scan(p.Payload, wire)
 		key, ready = t.prepare(p, &content, wire)
 	}
-	urgent := t.recv.arrived(wire, size, key, ready && len(p.Payload) > 0 && p.Marker, now)
+	urgent := t.recv.arrived(wire, size, key && t.params.known(), ready && len(p.Payload) > 0 && p.Marker, now)
 	if ready {
 		t.release(p.Seq)
 		key = t.pass(p, &content) || key
 	}
+	key = t.releaseLateSets(now) || key
 	t.expire(now)
 	t.charge()
 	t.mu.Unlock()
@@ -360,14 +362,16 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 	return p
 }
 
-// advance records that the packet seq has been forwarded or given to the joiner.
+// advance records that the packet seq has been passed.
 func (t *Track) advance(seq uint64) {
 	t.ring.skip(t.newest, seq)
 	t.newest = max(t.newest, seq)
 }
 
 // isHeld reports whether the packet seq has arrived and waits for another.
-func (t *Track) isHeld(seq uint64) bool { return t.headers.has(seq) || t.joiner.find(seq) != nil }
+func (t *Track) isHeld(seq uint64) bool {
+	return t.headers.has(seq) || t.joiner.find(seq) != nil || t.lateSets.has(seq)
+}
 
 // forward stores a packet and writes it to the viewers. The track's lock must be held.
 func (t *Track) forward(p *egress.Packet) {
@@ -422,6 +426,7 @@ func (t *Track) restart() {
 	t.hasKey = false
 	t.headers = headerBuffer{}
 	t.joiner = joiner{}
+	t.lateSets = lateSets{}
 	t.cache.reset()
 	for i := range t.targets {
 		t.targets[i].out.Bind(t, t.targets[i].format, nil)

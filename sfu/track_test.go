@@ -191,8 +191,8 @@ func testParameterSetsAreRepeated(t *testing.T) {
 	p.src.write(datagram(105, 4000, []byte("\x41d")))
 	p.src.write(datagram(104, 3000, []byte("\x7c\x45i")))
 	p.src.sync()
-	// A packet was inserted before 103, which shifts 103 and all later numbers.
-	if got := v.seqs(); !slices.Equal(got, []uint16{100, 101, 103, 104, 105, 102, 106}) {
+	// A packet was inserted before 103, which shifts 103 and all later numbers. Both waited for 102.
+	if got := v.seqs(); !slices.Equal(got, []uint16{100, 101, 105, 102, 103, 104, 106}) {
 		t.Errorf("got %v", got)
 	}
 	_, late := play(subscribe(t, rs, "r"))

@@ -5,8 +5,9 @@ import "encoding/binary"
 // NALs describes the NAL units in one H264 or H265 packet: its complete parameter sets,
 // and whether it has keyframe data.
 type NALs struct {
-	VPS, SPS, PPS []byte // slices of the payload; nil if absent
-	Intra         bool   // IDR, for H265 any IRAP picture
+	VPS, SPS, PPS []byte   // slices of the payload; nil if absent
+	EarlierPPS    [][]byte // those before PPS, if the packet has several
+	Intra         bool     // IDR, for H265 any IRAP picture
 }
 
 // Starts reports whether the packet may be the first of a keyframe. Parameter sets also
@@ -41,7 +42,7 @@ func (s *NALs) h264(nal []byte) {
 	case 7:
 		s.SPS = nal
 	case 8:
-		s.PPS = nal
+		s.addPPS(nal)
 	}
 }
 
@@ -73,10 +74,27 @@ func (s *NALs) h265(nal []byte) {
 	case t == 33:
 		s.SPS = nal
 	case t == 34:
-		s.PPS = nal
+		s.addPPS(nal)
 	case irap(t):
 		s.Intra = true
 	}
+}
+
+func (s *NALs) addPPS(nal []byte) {
+	if s.PPS != nil {
+		s.EarlierPPS = append(s.EarlierPPS, s.PPS)
+	}
+	s.PPS = nal
+}
+
+// PPSID returns the ID of a picture parameter set of H264 or H265, which is its first field.
+func PPSID(c Codec, pps []byte) uint32 {
+	r := bitReader{b: pps}
+	r.skip(8)
+	if c == H265 {
+		r.skip(8)
+	}
+	return r.golomb()
 }
 
 // irap reports whether t is an IRAP NAL unit type: BLA, IDR, CRA or reserved.
