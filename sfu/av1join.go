@@ -2,7 +2,6 @@ package sfu
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/sluicemedia/sluice/egress"
@@ -13,94 +12,28 @@ import (
 // OBUs, and its decoder fails on a frame without a whole picture. So no such boundary may remain
 // inside a picture (ADR 102). Every method in this file requires the track's lock.
 
-// maxJoints limits the packets that wait in a joiner. A picture's padding at 40 Mbit/s fits.
-const maxJoints = 256
-
-// joiner holds each AV1 packet that begins or ends between OBUs until its neighbor on that side
-// has arrived, which shows whether they belong to one picture. No decoder could use it sooner.
-// Empty packets wait behind it to keep their order.
-type joiner struct {
-	held     []joint // by sequence number
-	short    uint64  // a held packet that has given bytes to the one before it, and waits to be filled in turn
-	size     int     // of the largest payload
-	rewriter bitstream.AV1Rewriter
-}
-
-type joint struct {
-	*egress.Packet
-	awaitsPrevious, awaitsNext bool
-	toPrevious, toNext         bool // see bitstream.AV1Rewriter.Join
-	hidden                     bool // it ends a frame that is not shown
-}
-
-func (j *joiner) search(seq uint64) (int, bool) {
-	return slices.BinarySearchFunc(j.held, seq, func(e joint, seq uint64) int { return cmp.Compare(e.Seq, seq) })
-}
-
-// find returns the held packet with the number seq, or nil.
-func (j *joiner) find(seq uint64) *joint {
-	if i, ok := j.search(seq); ok {
-		return &j.held[i]
-	}
-	return nil
-}
-
-// last returns the held packet of the picture of p that waits for it, if only empty packets lie
-// between them and there is room for one more.
-func (j *joiner) last(p *egress.Packet) *joint {
-	if len(j.held) >= maxJoints-1 {
-		return nil
-	}
-	seq := p.Seq - 1
-	i := len(j.held) - 1
-	for i >= 0 && j.held[i].Seq == seq && len(j.held[i].Payload) == 0 {
-		i--
-		seq--
-	}
-	if i < 0 || j.held[i].Seq != seq || j.held[i].Timestamp != p.Timestamp {
-		return nil
-	}
-	if e := &j.held[i]; e.awaitsNext || e.Seq == j.short {
-		return e
-	}
-	return nil
-}
-
-// pass forwards a packet that is not a held header, or holds it in the joiner or in lateSets. It reports whether
-// the joiner has released the start of a keyframe. c is nil for a packet that was a held header.
-func (t *Track) pass(p *egress.Packet, c *bitstream.Content) (key bool) {
-	if t.lateSets.has(p.Seq) {
-		t.advance(p.Seq)
-		return false
-	}
-	if t.codec != bitstream.AV1 || t.scanner.IsOpaque() {
-		t.forward(p)
-		return false
-	}
-	j, e := &t.joiner, joint{Packet: p}
-	j.size = max(j.size, len(p.Payload))
-	e.hidden = c != nil && c.Hidden && len(p.Payload) > 0
+// prepareAV1Joint drops a new packet's padding or moves its bytes forward, and notes which neighbors it needs.
+func (t *Track) prepareAV1Joint(e *joint, c *bitstream.Content) {
+	j := &t.joiner
+	j.size = max(j.size, len(e.Payload))
+	e.hidden = c != nil && c.Hidden && len(e.Payload) > 0
 	var last *joint
-	if p.Seq > t.newest && len(p.Payload) > 0 { // a late packet has a number reserved, and must not become empty
-		last = j.last(p)
+	if e.Seq > t.newest && len(e.Payload) > 0 { // a late packet has a number reserved, and must not become empty
+		last = j.last(e.Packet)
 	}
 	j.short = 0
-	if last != nil && last.awaitsNext && c != nil && c.Part == bitstream.Filler {
-		p.Payload = nil
+	isPadding := c != nil && c.Part == bitstream.Filler
+	if isPadding && last != nil && last.awaitsNext {
+		e.Payload = nil
 	} else {
-		p.Marker = p.Marker && !e.hidden // the frame that is shown should follow
-		t.fill(last, &e)
+		e.Marker = e.Marker && !e.hidden // the frame that is shown should follow
+		t.fill(last, e)
 	}
-	if len(p.Payload) > 0 {
-		begins, ends := bitstream.AV1Edges(p.Payload)
+	if len(e.Payload) > 0 {
+		begins, ends := bitstream.AV1Edges(e.Payload)
 		e.awaitsPrevious = begins && t.newest > 0
-		e.awaitsNext = ends && !p.Marker
+		e.awaitsNext = ends && !e.Marker
 	}
-	t.advance(p.Seq)
-	i, _ := j.search(p.Seq)
-	j.held = slices.Insert(j.held, i, e)
-	t.meetNeighbors(&j.held[i])
-	return t.releaseJoints()
 }
 
 // fill moves bytes from the new packet e into last, which may be nil, until that is full. The
@@ -146,122 +79,12 @@ func (t *Track) replacePayload(p *egress.Packet, payload []byte) {
 	p.Payload = append(p.Payload[:0], payload...)
 }
 
-// meetNeighbors decides what the new packet e shows about itself and the packets next to it.
-func (t *Track) meetNeighbors(e *joint) {
-	next, _ := t.neighbor(e.Seq, 1)
-	if len(e.Payload) == 0 && next == nil && !e.Marker {
-		return
-	}
-	previous, expired := t.neighbor(e.Seq, -1)
-	if len(e.Payload) > 0 {
-		startsKeyframe := previous == nil && e.Key && t.params.cameWith(e.Timestamp)
-		e.awaitsPrevious = e.awaitsPrevious && !expired && !startsKeyframe
-		t.meet(previous, e.Packet)
-		t.meet(e.Packet, next)
-		return
-	}
-	if e.Marker && previous != nil && previous.Timestamp == e.Timestamp {
-		t.endPicture(previous.Seq, e.Extensions)
-		e.Marker = false
-	}
-	t.meet(previous, next)
-}
-
-// neighbor returns the nearest packet with a payload before seq (step -1) or after it (step 1). It
-// returns nil if a packet between them is missing or has expired.
-func (t *Track) neighbor(seq uint64, step int) (p *egress.Packet, expired bool) {
-	for range maxJoints {
-		seq += uint64(step)
-		p = t.passed(seq)
-		if p == nil || len(p.Payload) > 0 {
-			return p, p == nil && t.ring.expired(seq)
-		}
-	}
-	return nil, true
-}
-
-// passed returns the packet seq from the joiner or the ring, or nil.
-func (t *Track) passed(seq uint64) *egress.Packet {
-	if e := t.joiner.find(seq); e != nil {
-		return e.Packet
-	}
-	return t.ring.packet(seq)
-}
-
-// meet settles the boundary between the neighbors a and b, if both have arrived.
-func (t *Track) meet(a, b *egress.Packet) {
-	if a == nil || b == nil {
-		return
-	}
-	first, second := t.joiner.find(a.Seq), t.joiner.find(b.Seq)
-	bBegins, _ := bitstream.AV1Edges(b.Payload)
-	canContinue := !bBegins || second != nil && second.awaitsPrevious
-	joins := first != nil && first.awaitsNext && a.Timestamp == b.Timestamp && canContinue
-	switch {
-	case joins:
-		first.awaitsNext = false
-		first.toNext = true
-	case first != nil:
-		t.endPicture(a.Seq, nil)
-	}
-	if second != nil && second.awaitsPrevious {
-		second.awaitsPrevious = false
-		second.toPrevious = joins
-	}
-}
-
-// endPicture gives the marker to the packet seq, if it waits for the next one. extensions, unless
-// nil, are those of the dropped padding that ended the picture.
-func (t *Track) endPicture(seq uint64, extensions []egress.HeaderExtension) {
-	e := t.joiner.find(seq)
-	if e == nil || !e.awaitsNext {
-		return
-	}
-	e.awaitsNext = false
-	e.Marker = true
-	if extensions != nil {
-		e.Extensions = extensions
-	}
-	if e.hidden {
-		t.diagnostics.hidden.record(e.Arrived)
-	}
-}
-
-// releaseJoints forwards the packets that need not wait, and reports whether one starts a keyframe.
-// It discards those whose neighbor has been lost for too long.
-func (t *Track) releaseJoints() (key bool) {
-	all := t.joiner.held
-	waits := func(e joint) bool { return e.awaitsPrevious || e.awaitsNext || e.Seq == t.joiner.short }
-	lastReady := -1
-	for i, e := range all {
-		if len(e.Payload) > 0 && !waits(e) {
-			lastReady = i
-		}
-	}
-	kept := all[:0]
-	for i, e := range all {
-		isStale := !t.ring.canStore(e.Seq) || len(all)-i > maxJoints
-		keepsOrder := len(e.Payload) == 0 && len(kept) > 0 && i > lastReady
-		switch {
-		case isStale:
-		case waits(e), keepsOrder:
-			kept = append(kept, e)
-		default:
-			t.forwardJoint(e)
-			key = key || e.Key
-		}
-	}
-	clear(all[len(kept):])
-	t.joiner.held = kept
-	return key
-}
-
-func (t *Track) forwardJoint(e joint) {
+// finishAV1Joint rewrites a packet that the joiner releases.
+func (t *Track) finishAV1Joint(e joint) {
 	if e.toPrevious || e.toNext {
 		t.replacePayload(e.Packet, t.joiner.rewriter.Join(e.Payload, e.toPrevious, e.toNext))
 	}
-	if len(e.Payload) > 0 {
+	if len(e.Payload) > 0 && !t.scanner.IsOpaque() {
 		bitstream.SetAV1NewSequence(e.Payload, e.Key || t.hasKey && t.keyTime == e.Timestamp)
 	}
-	t.forward(e.Packet)
 }

@@ -19,7 +19,7 @@ func (l *lateSets) has(seq uint64) bool {
 	return l.inserted != nil && (seq == l.inserted.Seq || seq == l.slice.Seq)
 }
 
-// releaseLateSets forwards the waiting packets once their gap is filled or given up, and reports whether it did.
+// releaseLateSets passes the waiting packets once their gap is filled or given up, and reports whether it did.
 func (t *Track) releaseLateSets(now time.Time) bool {
 	l := t.lateSets
 	if l.inserted == nil || t.recv.awaits(l.from, l.to, now) {
@@ -31,7 +31,7 @@ func (t *Track) releaseLateSets(now time.Time) bool {
 	}
 	for _, p := range []*egress.Packet{l.inserted, l.slice} {
 		if t.ring.canStore(p.Seq) {
-			t.forward(p)
+			t.pass(p, nil)
 		}
 	}
 	return true

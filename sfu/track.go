@@ -127,6 +127,7 @@ type Track struct {
 	scanner         bitstream.Scanner
 	headers         headerBuffer
 	joiner          joiner
+	markers         markerCheck
 	lateSets        lateSets
 	params          parameterSets // changed under the track's lock, for ParameterSets
 	order           reorderDetector

@@ -19,7 +19,7 @@ type Content struct {
 	NALs
 	Part Part
 	// Continues is set if the packet is a later fragment of an H264 or H265 NAL unit, or begins
-	// with a keyframe's slice other than the first.
+	// with a slice other than its picture's first.
 	Continues bool
 	// Recovery is set if an H264 SEI NAL unit in the packet begins with a recovery point.
 	Recovery bool
@@ -122,7 +122,7 @@ func (s *Scanner) aggregate(c *Content, b []byte) {
 func (s *Scanner) fragment(c *Content, header []byte, flags byte, piece []byte) {
 	const start, end = 0x80, 0x40
 	set := s.classify(c, header)
-	c.Continues = flags&start == 0 || c.Intra && isLaterSlice(piece)
+	c.Continues = flags&start == 0 || c.Part == Picture && isLaterSlice(piece)
 	switch {
 	case !set, c.Continues && len(s.unit) == 0, len(s.unit)+len(piece) > maxFragmentedSet:
 		s.unit = s.unit[:0]
@@ -141,9 +141,9 @@ func (s *Scanner) whole(c *Content, nal []byte) {
 	const sei, recoveryPoint = 6, 6 // H.264 table 7-1 and section D.1.1
 	isFirst := c.Part != Picture && c.SPS == nil
 	switch set := s.classify(c, nal); {
-	case isFirst && c.Intra && s.Codec == H264:
+	case isFirst && c.Part == Picture && s.Codec == H264:
 		c.Continues = isLaterSlice(nal[1:])
-	case isFirst && c.Intra:
+	case isFirst && c.Part == Picture && len(nal) >= 2:
 		c.Continues = isLaterSlice(nal[2:])
 	case set && s.Codec == H264:
 		c.h264(nal)
