@@ -51,7 +51,7 @@ func TestE2EHLSBehindNginx(t *testing.T) {
 	b := fixture.StartRoom(t, func(c *gateway.Config) { c.FFmpeg = ffmpegs[0] })
 	b.Set(`{"hls":true}`)
 	token := b.Guest("ann")
-	fixture.HLSPublish(t, b.Node, "demo", "all-admin-key", // a guest would leave with the password
+	fixture.HLSPublish(t, b.Node, "demo", "publish-key", // a guest would leave with the password
 		&recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Small)}, &recordingtest.Sender{Clip: recordingtest.Tone(t)})
 	cdn := gatewaytest.StartNginx(t, b.Node.URL())
 	index := fixture.HLSIndex + fixture.HLSKey(b, token, "")
