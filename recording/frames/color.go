@@ -73,10 +73,8 @@ func vpRecordColor(b []byte) bitstream.Color {
 // the result is previous.
 func colorOf(packets []*egress.Packet, previous bitstream.Color) bitstream.Color {
 	for _, p := range packets {
-		for _, e := range p.Extensions {
-			if c, ok := bitstream.ParseColor(e.Value); ok && e.Kind == egress.ExtensionColorSpace {
-				return c.Known()
-			}
+		if c, ok := bitstream.ParseColor(p.Extension(egress.ExtensionColorSpace)); ok {
+			return c.Known()
 		}
 	}
 	return previous
