@@ -15,33 +15,43 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/media/frameio"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// swatchError checks the color of a rung's newest keyframe, as its bitstream states it.
+// swatchError checks the color of a rung, as its bitstream states it. It judges the end of the newest
+// whole GOP, because libvpx quantizes its keyframes and its first frames coarsely.
 func swatchError(t *testing.T, all []frameio.Frame) error {
 	t.Helper()
-	var key frameio.Frame
+	var whole, open []frameio.Frame
+	var track *frames.Track
 	for _, f := range all {
-		f.Track = cmp.Or(f.Track, key.Track)
+		track = cmp.Or(f.Track, track)
+		f.Track = track
 		if f.Key {
-			key = f
+			whole = open
+			open = nil
 		}
+		open = append(open, f)
 	}
 	file, err := os.Create(filepath.Join(t.TempDir(), "rung.mkv"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	w, err := frameio.NewMatroskaWriter(file, *key.Track)
-	if err == nil {
-		err = w.Write(0, true, key.Data)
-	}
+	w, err := frameio.NewMatroskaWriter(file, *whole[0].Track)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return recordingtest.SwatchError(recordingtest.Still(t, file.Name(), 0))
+	var millis int64
+	for i, f := range whole {
+		millis = int64(40 * i)
+		if err := w.Write(millis, f.Key, f.Data); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return recordingtest.SwatchError(recordingtest.Still(t, file.Name(), time.Duration(millis)*time.Millisecond))
 }
 
 func TestE2ERungsKeepTheColor(t *testing.T) {
@@ -74,7 +84,7 @@ func TestE2ERungsKeepTheColor(t *testing.T) {
 		}})
 		b.want(c.demand)
 		rung := b.watch(c.rid)
-		rung.waitMore(t, 5)
+		rung.waitMore(t, 2*len(clips[0].Frames)+1) // the first GOP may be short
 		if err := swatchError(t, rung.all()); err != nil {
 			t.Fatal(err)
 		}
