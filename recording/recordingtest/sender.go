@@ -8,6 +8,7 @@ import (
 
 	"github.com/pion/rtp"
 
+	"github.com/sluicemedia/sluice/internal/base/rtptime"
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
@@ -60,6 +61,9 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 	stamp := func(at time.Duration) uint32 {
 		return uint32(int64(math.Round((at-s.From).Seconds()*(1+s.Drift)*float64(rate)))) - rate/2
 	}
+	// The NTP time need not be the time of day. Its middle 32 bits are, because pion's NACK responder
+	// derives the RTT from them, and repeats a retransmission only after that time.
+	origin := rtptime.NTP(epoch) % (1 << 48)
 	payloader, sequence := s.Clip.payloader(), uint16(math.MaxUint16-20)
 	for n := s.From * perSecond / time.Second; s.To == 0 || n*time.Second/perSecond < s.To; n++ {
 		at := n * time.Second / perSecond
@@ -99,7 +103,7 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 		}
 		if f.N == 5 && at >= s.Reports {
 			now := time.Since(epoch)
-			to.Report(uint64((now.Seconds()+1000)*(1<<32)), stamp(now)+f.Offset) // the NTP time need not be the time of day
+			to.Report(origin+uint64(rtptime.Ticks(now, rtptime.NTPRate)), stamp(now)+f.Offset)
 		}
 	}
 }
