@@ -30,6 +30,7 @@ func (s *slab) bytes(n int) []byte {
 	}
 	if n > len(s.payload) {
 		s.payload = make([]byte, s.size)
+		s.extensions = nil // its values would keep earlier payloads alive, for long if extensions are rare
 	}
 	b := s.payload[:0:n]
 	s.payload = s.payload[n:]
