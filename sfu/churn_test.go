@@ -14,6 +14,10 @@ func TestChurn(t *testing.T) {
 	rs := newRooms(t, Config{MaxPublications: 2, MaxViewers: 6, Linger: time.Millisecond, OnEvent: func(e Event) {
 		events.Store(e.Type, true)
 	}})
+	// Whether the workers ever leave an implicit room empty depends on their order.
+	alone := churner{t: t, rs: rs, rng: rand.New(rand.NewPCG(1, 0))}
+	alone.publish("alone", "main")
+	alone.stop()
 	var wg sync.WaitGroup
 	for worker := range 6 {
 		wg.Go(func() {
