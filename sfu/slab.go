@@ -30,7 +30,6 @@ func (s *slab) bytes(n int) []byte {
 	}
 	if n > len(s.payload) {
 		s.payload = make([]byte, s.size)
-		s.extensions = nil // its values would keep earlier payloads alive, for long if extensions are rare
 	}
 	b := s.payload[:0:n]
 	s.payload = s.payload[n:]
@@ -40,6 +39,7 @@ func (s *slab) bytes(n int) []byte {
 func (s *slab) packet() *egress.Packet {
 	if len(s.packets) == 0 {
 		s.packets = make([]egress.Packet, slabPackets)
+		s.extensions = nil // its values would keep earlier payloads alive, for long if extensions are rare
 	}
 	p := &s.packets[0]
 	s.packets = s.packets[1:]

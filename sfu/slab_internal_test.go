@@ -13,9 +13,9 @@ func TestRareExtensionsKeepNoOldPayloads(t *testing.T) {
 	s := slab{size: videoSlab}
 	value := append(s.bytes(4), 1, 2, 3, 4)
 	old := weak.Make(&value[0])
-	s.elements([]egress.HeaderExtension{{Kind: egress.ExtensionColorSpace, Value: value}})
-	for range videoSlab / 1000 * 2 {
-		s.bytes(1000)
+	s.packet().Extensions = s.elements([]egress.HeaderExtension{{Kind: egress.ExtensionColorSpace, Value: value}})
+	for range 2 * slabPackets {
+		s.packet().Payload = s.bytes(1000)
 	}
 	runtime.GC()
 	if old.Value() != nil {
