@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/acceptenc"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/internal/broadcast/hls"
@@ -289,7 +290,7 @@ func (h *Past) sendPlaylist(w http.ResponseWriter, r *api.Request, response *hls
 	if isVLC(r) {
 		return h.Live.sendToVLC(httpx.Stream(w), r, response.Body, cacheControl)
 	}
-	body, compress := response.Body, acceptsGzip(r.Header) && r.Header.Get("Range") == ""
+	body, compress := response.Body, acceptenc.Gzip(r.Header) && r.Header.Get("Range") == ""
 	if compress {
 		body = response.Gzip()
 	}

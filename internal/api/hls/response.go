@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api"
@@ -83,18 +82,4 @@ func (w countingWriter) Write(b []byte) (int, error) {
 	w.handlers.sent.Add(uint64(n))
 	w.handlers.OnSent(w.client, n)
 	return n, err
-}
-
-// acceptsGzip reports whether Accept-Encoding names gzip with a weight above 0 (RFC 9110
-// section 12.5.3).
-func acceptsGzip(h http.Header) bool {
-	for item := range strings.SplitSeq(h.Get("Accept-Encoding"), ",") {
-		coding, parameter, weighted := strings.Cut(item, ";")
-		if strings.EqualFold(strings.TrimSpace(coding), "gzip") {
-			_, text, _ := strings.Cut(parameter, "=")
-			weight, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-			return !weighted || err == nil && weight > 0
-		}
-	}
-	return false
 }

@@ -10,23 +10,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 )
 
-func TestAcceptsGzip(t *testing.T) {
-	for value, want := range map[string]bool{
-		"":                  false,
-		"identity":          false,
-		"gzip":              true,
-		"br, GZIP ;q=0.5":   true,
-		"gzip;q=0, deflate": false,
-		"gzip; q=0.000":     false,
-		"gzip;q=":           false,
-		"notgzip":           false,
-	} {
-		if got := acceptsGzip(http.Header{"Accept-Encoding": {value}}); got != want {
-			t.Errorf("%q: got %t, want %t", value, got, want)
-		}
-	}
-}
-
 type abortedWriter struct{ http.ResponseWriter }
 
 func (abortedWriter) Write([]byte) (int, error) { return 10, io.ErrClosedPipe }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/base/acceptenc"
 	"github.com/sluicemedia/sluice/internal/broadcast/hls"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/access"
@@ -171,7 +172,7 @@ func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.
 		return h.sendToVLC(w, r, response.Body, cacheControl)
 	}
 	header.Set("Vary", "Accept-Encoding")
-	if acceptsGzip(r.Header) && r.Header.Get("Range") == "" {
+	if acceptenc.Gzip(r.Header) && r.Header.Get("Range") == "" {
 		header.Set("Content-Encoding", "gzip")
 		return h.send(w, r, response.Gzip(), playlistType, cacheControl)
 	}

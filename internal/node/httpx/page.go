@@ -3,6 +3,7 @@ package httpx
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/sluicemedia/sluice/internal/base/acceptenc"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 )
@@ -93,8 +95,35 @@ func WritePageIn[T, V any](w http.ResponseWriter, r *http.Request, items []T, ke
 		return err
 	}
 	at := bytes.IndexByte(empty, ']') // of the items
-	writeParts(w, http.StatusOK, NoStore, slices.Concat([][]byte{empty[:at]}, parts, [][]byte{empty[at:]})...)
+	isLarge := len(parts) > 1
+	parts = slices.Concat([][]byte{empty[:at]}, parts, [][]byte{empty[at:]})
+	if isLarge && acceptenc.Gzip(r.Header) {
+		w.Header().Set("Content-Encoding", "gzip")
+		parts = [][]byte{compress(parts)}
+	}
+	writeParts(w, http.StatusOK, NoStore, parts...)
 	return nil
+}
+
+// compressors holds writers for compress, which are large.
+var compressors = sync.Pool{New: func() any {
+	w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+	return w
+}}
+
+// compress returns the parts of a large page in the gzip format.
+func compress(parts [][]byte) []byte {
+	largePages.Lock()
+	defer largePages.Unlock()
+	var out bytes.Buffer
+	w, _ := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(w)
+	w.Reset(&out)
+	for _, part := range parts {
+		_, _ = w.Write(part) // writing to a buffer cannot fail
+	}
+	_ = w.Close()
+	return out.Bytes()
 }
 
 // partSize is how many bytes of a page are encoded before they are charged. A page can have
