@@ -298,6 +298,7 @@ func (h *Hub) sweep(now time.Time) {
 		l.mu.Lock()
 		l.removeDisconnected(now)
 		l.followers.sweep(now)
+		l.absent.sweep(now)
 		l.announceCount()
 		expired := l.endReason && !now.Before(l.endBy)
 		idle := l.idle() && now.Sub(l.active) >= h.cfg.Linger

@@ -46,6 +46,7 @@ type roomLog struct {
 
 	members     map[string]*member // by participant id
 	followers   followers
+	absent      absences
 	transient   map[*Listener]struct{} // the listeners that receive notices
 	kept        map[string]kept        // by Notice.Field
 	keptVersion uint64                 // counts the changes of kept
@@ -58,7 +59,7 @@ func newRoomLog(h *Hub, room string) *roomLog {
 	return &roomLog{
 		hub: h, room: room, life: strings.ToLower(rand.Text()[:8]), active: time.Now(),
 		ring:    ring{maxEvents: h.cfg.MaxEvents, maxBytes: h.cfg.MaxBytes},
-		members: map[string]*member{}, followers: followers{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
+		members: map[string]*member{}, followers: followers{}, absent: absences{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
 		writer: fairshare.Holder{Credential: unknownWriter}, writes: map[any]*pendingWrite{}, countVersion: 1,
 	}
 }
@@ -128,6 +129,9 @@ func (l *roomLog) record(t Type, data any, text json.RawMessage, history int) (E
 	l.active = time.Time(e.Time)
 	l.ring.put(f)
 	l.state.apply(e, data, history, l.hub.cfg.MaxBytes)
+	if !l.state.settings.Locked {
+		clear(l.absent)
+	}
 	if p, ok := data.(Participant); ok {
 		l.trackMember(t, p.Participant)
 	}

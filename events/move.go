@@ -18,6 +18,7 @@ type Moved struct {
 
 	Members   map[string]MovedMember `json:"members,omitempty"`   // by participant id
 	Followers []string               `json:"followers,omitempty"` // see Hub.IsFollower
+	Absent    map[string]Absence     `json:"absent,omitempty"`    // see Hub.Absent
 }
 
 // MovedMember is the private part of a participant in a Moved log.
@@ -50,6 +51,7 @@ func (h *Hub) MoveOut(room string) (Moved, bool) {
 	}
 	m.Members = l.movedMembers()
 	m.Followers = slices.Sorted(maps.Keys(l.followers))
+	m.Absent = maps.Clone(l.absent)
 	l.gone, l.moved, l.observed = true, true, true
 	h.remove(l)
 	l.wake()
@@ -114,6 +116,7 @@ func (h *Hub) MoveIn(m Moved) error {
 	}
 	l.state.restore(m.State)
 	l.followers.expect(m.Followers)
+	maps.Copy(l.absent, m.Absent)
 	if err := l.restoreMembers(m.Members); err != nil {
 		return err
 	}

@@ -196,6 +196,7 @@ func (l *roomLog) dismiss(m *member) {
 // leave removes a participant, if it is in the room.
 func (l *roomLog) leave(id, cause string) {
 	if p, in := l.state.participants[id]; in && !l.gone {
+		l.noteAbsence(l.members[id].Credential, cause)
 		p.value.Cause = cause
 		_ = l.putParticipant(ParticipantLeft, p.value) // it was encoded when it joined
 	}

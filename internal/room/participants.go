@@ -71,11 +71,17 @@ func (p *Participants) IsListed(room, id, owner string) bool {
 	return slices.ContainsFunc(p.hub.Credentials(room, id, owner), func(c events.Credential) bool { return !p.local.IsRevoked(room, c.Token) })
 }
 
-// PresentElsewhere reports whether the caller is a listed participant of the room, or
-// has a session in it on another node. Anonymous callers cannot be distinguished: they
+// mayReturn reports whether a user has just dropped out of a locked room, and is not revoked.
+func (p *Participants) mayReturn(room, owner string) bool {
+	c, isAbsent := p.hub.Absent(room, owner)
+	return isAbsent && !p.local.IsRevoked(room, c.Token)
+}
+
+// PresentElsewhere reports whether the caller is a listed participant of the room, may return to
+// it, or has a session in it on another node. Anonymous callers cannot be distinguished: they
 // count as present while anonymous sessions are moving off a draining node.
 func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Participant, room string) bool {
-	if p.IsListed(room, "", caller.Key) {
+	if p.IsListed(room, "", caller.Key) || p.mayReturn(room, caller.Key) {
 		return true
 	}
 	if !p.node.Clustered() {
