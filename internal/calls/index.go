@@ -19,6 +19,7 @@ type index struct {
 	mu         sync.Mutex // guards the fields below; it is taken before that of the hub
 	active     map[string]*record
 	byIdentity map[string]map[string]*record // the calls in which an identity has no final state
+	missed     missedCalls
 }
 
 func newIndex(hub *presence.Hub) *index {
@@ -44,6 +45,10 @@ func (x *index) put(r *record) {
 		}
 		after := r.stateFor(p.Identity)
 		x.link(p.Identity, r, after.isActive())
+		hasJustEnded := (old == nil || before.isActive()) && !after.isActive()
+		if hasJustEnded && p.Identity != r.caller() {
+			x.missed.note(r, p)
+		}
 		concerned := before.isActive() || after.isActive() || after == Unavailable && p.Identity == r.caller()
 		if concerned && x.hub.IsLocal(p.Identity) {
 			x.hub.Send(p.Identity, presence.NewEvent(eventType(before, after), r.view(after)))
@@ -70,6 +75,7 @@ func (x *index) link(identity string, r *record, active bool) {
 type snapshot struct {
 	Identity   string            `json:"identity"`
 	Calls      []Call            `json:"calls"`
+	Missed     []missedCall      `json:"missed"`
 	Presence   []presence.Status `json:"presence"`
 	Recordings []share.Recording `json:"recordings"`
 }
@@ -87,7 +93,7 @@ func (x *index) connect(identity string, watch, hidden []string, shared func() [
 	// Sorted, so that the position does not reveal who is hidden.
 	slices.SortFunc(statuses, func(a, b presence.Status) int { return cmp.Compare(a.Identity, b.Identity) })
 	calls := x.views(identity)
-	first := []presence.Event{presence.NewEvent(events.Snapshot, snapshot{identity, calls, statuses, shared()})}
+	first := []presence.Event{presence.NewEvent(events.Snapshot, snapshot{identity, calls, x.missed.of(identity), statuses, shared()})}
 	for _, c := range calls {
 		if c.State == Ringing && c.From != identity {
 			first = append(first, presence.NewEvent(events.CallRinging, c))
