@@ -107,7 +107,7 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requ
 		Session:    session.PublicID(setup.ID),
 		Identity:   setup.Labels.Identity,
 		Name:       setup.Labels.Name,
-		Video:      slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "video" }),
+		Video:      expectedCodec(offer, "video") != "",
 		AudioCodec: expectedCodec(offer, "audio"),
 		VideoCodec: expectedCodec(offer, "video"),
 		Memory:     memory.AccountOf(setup.Labels.Value),
