@@ -172,6 +172,7 @@ paths:
         - { name: maxWidth, in: query, schema: { type: integer, minimum: 0, maximum: 65535 }, description: The initial size hint. }
         - { name: maxHeight, in: query, schema: { type: integer, minimum: 0, maximum: 65535 }, description: The initial size hint. }
         - { name: latency, in: query, schema: { type: string }, description: "`auto`, `lowest` or `smooth` replaces the room's `latency`. Any other value is ignored." }
+        - { name: preview, in: query, schema: { type: string }, description: "With `true` and a token that has `admin`, the session is left out of the counts of viewers and of analytics. The admin page uses it." }
         - { name: follow, in: query, schema: { type: string, enum: [speakers] }, description: "The session carries the audio of one of the loudest publications. Requires `budget`, and a URL without a publication. Anonymous viewers of a public room get 401." }
         - { name: except, in: query, schema: { type: string }, description: "With `follow`: up to 8 publications to leave out, separated by commas." }
         - { name: Prefer, in: header, schema: { type: string }, description: "`whep-counter-offer` if the client can handle a 406." }
@@ -1015,7 +1016,7 @@ paths:
             example: { identity: anna@example.org, room: demo }
       responses:
         "201":
-          description: The revocation.
+          description: The revocation, with `sessions`.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/revocation" }
@@ -1041,7 +1042,9 @@ paths:
       parameters: &roomsPage
         - &limit { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
         - &cursor { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
-        - { name: search, in: query, schema: { type: string, maxLength: 64 }, description: "Only rooms whose name contains this text, ignoring case. At most 64 bytes." }
+        - { name: search, in: query, schema: { type: string, maxLength: 256 }, description: "Only rooms whose name or title contains this text, ignoring case. At most 256 bytes." }
+        - { name: live, in: query, schema: { type: boolean }, description: Only rooms that are live. }
+        - { name: totals, in: query, schema: { type: boolean }, description: Add `totals`. }
       responses: &roomsResponses
         "200":
           description: One page, sorted by name.
@@ -1054,6 +1057,16 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/room" } }
                   next: { $ref: "#/components/schemas/next" }
                   unreachable: { $ref: "#/components/schemas/unreachable" }
+                  totals:
+                    type: object
+                    description: The sums over all pages.
+                    required: [rooms, live, publications, audience, health]
+                    properties:
+                      rooms: { type: integer }
+                      live: { type: integer }
+                      publications: { type: integer }
+                      audience: { type: integer }
+                      health: { type: object, description: "For each verdict of `health`, the number of `rooms`, and in `first` the `name` and `title` of up to 10." }
         default: { $ref: "#/components/responses/problem" }
     head: { tags: [rooms], summary: Same as GET, parameters: *roomsPage, responses: *roomsResponses }
     post:
@@ -1918,6 +1931,17 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/recording" }
         default: { $ref: "#/components/responses/problem" }
+    options: *options
+  /v1/recordings:
+    get:
+      tags: [recordings]
+      summary: List the recordings of all rooms
+      description: |
+        Lists the recordings of the rooms in which the token has `record`, deleted rooms included, newest first. Each also has
+        `room_title` and `room_exists`. Otherwise it is like the list of one room.
+      parameters: [*limit, *cursor]
+      responses: *recordings
+    head: { tags: [recordings], summary: Same as GET, responses: *recordings }
     options: *options
   /v1/recordings/{recording}:
     parameters: [{ $ref: "#/components/parameters/recording" }]
@@ -3016,6 +3040,8 @@ components:
         identity: { type: string, description: Only the tokens of this identity are revoked. Omitted if the identity is not a criterion. }
         room: { $ref: "#/components/schemas/name", description: The tokens are revoked only in this room. Omitted for all rooms. }
         before: { $ref: "#/components/schemas/time", description: Only tokens issued before this time are revoked. Omitted if the issue time is not a criterion. }
+        sessions: { type: integer, description: "Only in the response to `POST`: the number of sessions that it has ended, on all nodes but those in `unreachable`. HLS viewers have none." }
+        unreachable: { $ref: "#/components/schemas/unreachable" }
         expires:
           description: When the revocation ends; null for never.
           oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }]
@@ -3133,6 +3159,8 @@ components:
         id: { type: string }
         state: { type: string, enum: [recording, finishing, ready, uploading, stored, failed], description: "The files can be played in `ready`, `uploading` and `stored`." }
         room: { type: string, description: Empty if the manifest is unreadable and the room unknown; access then requires `record` on `*`. }
+        room_title: { type: string, description: Only in `GET /v1/recordings`. }
+        room_exists: { type: boolean, description: Only in `GET /v1/recordings`. False for a deleted or temporary room. }
         publication: { $ref: "#/components/schemas/name", description: Set if only this publication was requested. }
         layers: { type: string, enum: [best, all], description: "`best`: the best active simulcast layer, in one file. `all`: each layer in its own file." }
         auto: { type: boolean, description: Whether the room's `record` setting started the recording. }
@@ -3559,7 +3587,7 @@ components:
           description: Types may be added; ignore unknown ones.
           enum: [snapshot, presence.changed, recording.available, call.ringing, call.unavailable, call.accepted, call.declined, call.cancelled, call.missed, call.ended, call.changed]
         time: { $ref: "#/components/schemas/time" }
-        data: { type: object, description: "A call for `call.*`, and a shared recording for `recording.available`; `identity` and `online` for `presence.changed`; `identity`, `calls`, `presence` and `recordings` for `snapshot`. `call.accepted` on a device that did not accept means that another one did." }
+        data: { type: object, description: "A call for `call.*`, and a shared recording for `recording.available`; `identity` and `online` for `presence.changed`; `identity`, `calls`, `missed`, `presence` and `recordings` for `snapshot`. `missed` has `from` and `created` of the unanswered call of each of the last 20 callers, as far as the node has seen them since its start. `call.accepted` on a device that did not accept means that another one did." }
     publicationChange:
       type: object
       additionalProperties: false
@@ -3672,6 +3700,7 @@ components:
         publication: { type: string, description: "What the session publishes, or has chosen to play. Empty for a WHEP viewer that follows the program feed or the speakers." }
         role: { type: string, enum: [publisher, viewer] }
         claimed: { type: boolean, description: True if the identity is unverified because the client chose it; otherwise omitted. }
+        preview: { type: boolean, description: True for a viewer that was opened with `preview`; otherwise omitted. }
         identity: { type: string, description: The identity that opened the session. Omitted if there is none. }
         name: { type: string, description: Display name. }
         expires: { $ref: "#/components/schemas/time", description: "When the session's token expires, which ends the session unless it is refreshed. Omitted if the token does not expire." }

@@ -27,7 +27,8 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 	locate := &api.Locator{Node: g.node, Proxy: proxy, RoomLog: g.roomLog}
 	iceServers := &iceserver.List{TURN: g.turn, External: g.secrets.externalICEServers}
 	directory := sessioninfo.New(sessioninfo.Config{
-		NodeID: g.node.ID, RPC: g.rpc, Table: table, SFU: g.sfu, WHEP: g.whep, Tokens: g.access.Sessions, Freezes: g.collector.Freezes, LacksFFmpeg: g.lacksFFmpeg,
+		NodeID: g.node.ID, RPC: g.rpc, Table: table, SFU: g.sfu, WHEP: g.whep, Tokens: g.access.Sessions, EndedBy: g.access.EndedBy,
+		Freezes: g.collector.Freezes, LacksFFmpeg: g.lacksFFmpeg,
 	})
 
 	rtmpURL := g.rtmpURL
@@ -53,7 +54,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		&control.Tokens{Locate: locate, Access: g.access, Passwords: ratelimit.NewPasswords(), ICEServers: iceServers, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, FFmpeg: g.ffmpeg},
 		&control.Invites{Locate: locate, Registry: registry, Access: g.access, Rooms: g.rooms, BaseURL: g.url},
 		&control.StreamKeys{Keys: g.access.StreamKeys, Rooms: g.rooms, Ingest: g.ingest, BaseURL: g.url},
-		&control.Revocations{Registry: registry, Access: g.access, AuthWebhook: cfg.AuthWebhook != ""},
+		&control.Revocations{Registry: registry, Access: g.access, Sessions: directory, AuthWebhook: cfg.AuthWebhook != ""},
 		&control.Recordings{Locate: locate, Service: g.record, Access: g.access, Sources: g.remotes, Log: g.log},
 		&control.RecordingLinks{Locate: locate, Links: g.access.Links, Service: g.record, BaseURL: g.url},
 		&control.Placement{Locate: locate, Node: g.node, Owner: g.owner, Edges: g.edges, SFU: g.sfu},

@@ -96,13 +96,24 @@ func (c *Catalog) IsGone(id string) bool {
 // known, which holds the same page of each node, by cursor. If the store fails, Page returns the
 // rest together with ErrStore.
 func (c *Catalog) Page(ctx context.Context, room, after string, limit int, known map[string]Manifest) (page []Manifest, err error) {
+	found, err := c.complete(ctx, known, func(found map[string]Manifest) []catalogItem { return c.missing(room, after, limit, found) })
+	for _, cursor := range slices.Sorted(maps.Keys(found)) {
+		if cursor > after && len(page) < limit {
+			page = append(page, found[cursor])
+		}
+	}
+	return page, err
+}
+
+// complete returns known together with the recordings that missingFrom names, by cursor.
+func (c *Catalog) complete(ctx context.Context, known map[string]Manifest, missingFrom func(found map[string]Manifest) []catalogItem) (found map[string]Manifest, err error) {
 	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards found
-	found := make(map[string]Manifest, len(known))
+	found = make(map[string]Manifest, len(known))
 	maps.Copy(found, known)
 	for err == nil { // repeats when a deleted recording makes room for another
-		missing := c.missing(room, after, limit, found)
+		missing := missingFrom(found)
 		if len(missing) == 0 {
 			break
 		}
@@ -112,12 +123,7 @@ func (c *Catalog) Page(ctx context.Context, room, after string, limit int, known
 			found[r.Cursor()] = r.Summary()
 		})
 	}
-	for _, cursor := range slices.Sorted(maps.Keys(found)) {
-		if cursor > after && len(page) < limit {
-			page = append(page, found[cursor])
-		}
-	}
-	return page, err
+	return found, err
 }
 
 // missing returns the items that belong on a page and are not in found.

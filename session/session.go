@@ -26,6 +26,7 @@ type Labels struct {
 	Name              string // that user's display name
 	Token             Token  // the token that opened the session
 	Protocol          string `json:",omitempty"` // such as "rtmp"; "" for WHIP and WHEP
+	Preview           bool   `json:",omitempty"` // an administrator's viewer, which is not part of the audience
 	Value             any    `json:"-"`          // reserved for the owner of the Table; must be comparable
 }
 

@@ -240,6 +240,24 @@ func (f *Follower) Others() map[string]int {
 	r := f.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return f.others()
+}
+
+// Audience is Others without this node's previews.
+func (f *Follower) Audience() map[string]int {
+	r := f.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := f.others()
+	for name, n := range r.previews {
+		all[name] -= n
+	}
+	return all
+}
+
+// others implements Others. The room's lock must be held.
+func (f *Follower) others() map[string]int {
+	r := f.room
 	all := maps.Clone(r.localViewers)
 	for node, a := range r.remoteViewers {
 		if node != f.node {

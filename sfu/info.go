@@ -19,9 +19,13 @@ type RoomInfo struct {
 	OnBackup     bool   // Program is the backup, in place of a missing or silent publication
 	Publications []PublicationInfo
 	Viewers      int
+	Previews     int // the part of Viewers with SubscriptionConfig.Preview
 	Beyond       int // viewers on the nodes that follow the room
 	HLSViewers   int // see Rooms.SetHLSViewers
 }
+
+// ClusterViewers returns the number of sessions that watch the room on all nodes, without previews.
+func (i RoomInfo) ClusterViewers() int { return i.Viewers - i.Previews + i.Beyond }
 
 // PublicationInfo is a snapshot of a publication.
 type PublicationInfo struct {
@@ -130,11 +134,10 @@ func (r *room) info() RoomInfo {
 	info := RoomInfo{
 		Name: r.name, Settings: r.settings, Created: r.created, Explicit: r.explicit,
 		Program: r.program, ProgramAudio: r.programAudio, OnBackup: r.failover.active, Viewers: r.subscriptions.len(), HLSViewers: r.hlsViewers,
+		Previews: r.previews.total(),
 	}
 	for _, a := range r.remoteViewers {
-		for _, n := range a {
-			info.Beyond += n
-		}
+		info.Beyond += a.total()
 	}
 	now := time.Now()
 	for _, p := range r.publications {

@@ -32,6 +32,7 @@ type room struct {
 	failover      failover
 	muted         map[string]Muted // by publication name; no entry if nothing is muted
 	localViewers  viewerCounts
+	previews      viewerCounts // the part of localViewers with SubscriptionConfig.Preview; created on first use
 	followers     map[*Follower]struct{}
 	remoteViewers map[string]viewerCounts // by node; see recount
 	hlsViewers    int

@@ -103,9 +103,9 @@ func (s *Subscription) retarget(name string, now time.Time) {
 	if s.allocation.stream != nil {
 		s.allocation.stream.Forsake()
 	}
-	r.localViewers.remove(s)
+	r.removeViewer(s)
 	s.name, s.idleSince = name, time.Time{}
-	r.localViewers.add(s)
+	r.addViewer(s)
 	s.selection = Selection{MaxWidth: s.selection.MaxWidth, MaxHeight: s.selection.MaxHeight} // layers have other names there
 	r.notifyFollowers()
 }

@@ -25,6 +25,8 @@ type Sink struct {
 // SubscriptionConfig describes a viewer's session.
 type SubscriptionConfig struct {
 	Session string
+	// Preview keeps the viewer out of this node's counts and limits of viewers. It still causes demand.
+	Preview bool
 	// Ended is called on its own goroutine when the room ends, or after Config.Linger
 	// without a publisher.
 	Ended func()
@@ -126,7 +128,7 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	if !live && !r.settings.Wait && !isExpected {
 		return nil, ErrNotLive
 	}
-	if atLimit(r.subscriptions.len(), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {
+	if atLimit(r.subscriptions.len()-r.previews.total(), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {
 		return nil, ErrTooMany
 	}
 	if err := s.joinBudget(); err != nil {
@@ -134,7 +136,7 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	}
 	r.subscriptions.add(s)
 	s.count(1)
-	r.localViewers.add(s)
+	r.addViewer(s)
 	if !live {
 		s.idleSince = time.Now()
 		if r.localViewers[publication] == 1 { // a follower may start the publication for it
@@ -284,7 +286,7 @@ func (s *Subscription) remove() bool {
 	s.bind(nil, time.Now())
 	s.leaveBudget()
 	s.room.subscriptions.remove(s)
-	s.room.localViewers.remove(s)
+	s.room.removeViewer(s)
 	s.setPending(false)
 	return true
 }

@@ -13,12 +13,39 @@ func (a viewerCounts) remove(s *Subscription) {
 	}
 }
 
-// viewers returns the number of viewers of a publication. For "" it returns the number
-// waiting for a program. The room's lock must be held.
+func (a viewerCounts) total() (sum int) {
+	for _, n := range a {
+		sum += n
+	}
+	return sum
+}
+
+// addViewer counts a subscription of this node. The room's lock must be held.
+func (r *room) addViewer(s *Subscription) {
+	r.localViewers.add(s)
+	if !s.cfg.Preview {
+		return
+	}
+	if r.previews == nil {
+		r.previews = viewerCounts{}
+	}
+	r.previews.add(s)
+}
+
+// removeViewer reverses addViewer.
+func (r *room) removeViewer(s *Subscription) {
+	r.localViewers.remove(s)
+	if s.cfg.Preview {
+		r.previews.remove(s)
+	}
+}
+
+// viewers returns the number of viewers of a publication, without previews. For "" it returns
+// the number waiting for a program. The room's lock must be held.
 func (r *room) viewers(publication string) int {
-	n := r.subscriberCount(publication)
+	n := r.subscriberCount(publication) - r.previews[publication]
 	if publication != "" && publication == r.program {
-		n += r.subscriberCount("")
+		n += r.subscriberCount("") - r.previews[""]
 	}
 	return n
 }

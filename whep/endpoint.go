@@ -163,6 +163,7 @@ func (e *Endpoint) open(
 	}
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
 		Session:       session.PublicID(setup.ID),
+		Preview:       setup.Labels.Preview,
 		Ended:         func() { end(session.CauseRoomEnded) },
 		OffAir:        offAir,
 		OnAir:         v.onLiveChanged,

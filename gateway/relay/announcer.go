@@ -323,7 +323,7 @@ func (l *link) announceClocks(now time.Time) {
 // previous source.
 func (l *link) announceViewers(now time.Time) {
 	t := &l.announced
-	others := l.follower.Others()
+	others := l.follower.Audience()
 	if t.watching != nil && sameViewers(others, t.watching) || now.Sub(t.viewersSent) < viewerCountInterval {
 		return
 	}

@@ -50,6 +50,9 @@ func (c *Collector) ExpectClient(labels session.Labels, addr netip.Addr, agent s
 
 // OnSession receives an event of the session table.
 func (c *Collector) OnSession(e session.Event) {
+	if e.Labels.Preview {
+		return
+	}
 	switch e.Type {
 	case session.Joined:
 		c.sessionJoined(e)

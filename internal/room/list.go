@@ -30,16 +30,16 @@ func (s *Service) StateOf(info sfu.RoomInfo) State {
 }
 
 // List returns at least the rooms of all nodes that are in span, match search and are
-// allowed, each as its owner sees it, in no order. It also returns the nodes that did not
+// allowed, each as its owner sees it, sorted by name. It also returns the nodes that did not
 // respond.
 func (s *Service) List(ctx context.Context, span noderpc.Span, search string, allowed func(name string) bool) (_ []State, unreachable []string) {
-	return s.list(ctx, span, url.Values{"search": {search}}, func(name string) bool { return matches(name, search) && allowed(name) })
+	return s.list(ctx, span, url.Values{"search": {search}}, func(name string) bool { return s.matches(name, search) && allowed(name) })
 }
 
 // list is List with a filter for serveActiveRooms. Older nodes ignore the filter, so visible
 // must apply it too.
 func (s *Service) list(ctx context.Context, span noderpc.Span, filter url.Values, visible func(name string) bool) (_ []State, unreachable []string) {
-	rooms := map[string]State{}
+	var local []State
 	for name := range s.sfu.Names(span.After) {
 		if !visible(name) {
 			continue
@@ -48,15 +48,15 @@ func (s *Service) list(ctx context.Context, span noderpc.Span, filter url.Values
 			s.Reconcile(name)
 		}
 		if info, err := s.sfu.Info(name); err == nil {
-			rooms[name] = s.StateOf(info)
+			local = append(local, s.StateOf(info))
 		}
-		if len(rooms) == span.Count {
+		if span.Count > 0 && len(local) == span.Count {
 			span.Last = name // later rooms cannot be on the page
 			break
 		}
 	}
 	if !s.node.Clustered() {
-		return slices.Collect(maps.Values(rooms)), nil
+		return local, nil
 	}
 	gather := func() (map[string][]State, []string) {
 		query := span.Query()
@@ -72,20 +72,34 @@ func (s *Service) list(ctx context.Context, span noderpc.Span, filter url.Values
 			break
 		}
 	}
+	added := map[string]State{}
 	for node, remote := range byNode {
 		for _, info := range slices.DeleteFunc(remote, hidden) {
-			_, known := rooms[info.Name]
-			if owner, owned := s.node.Registry.Owner(info.Name); !known || owned && owner.Node == node {
-				rooms[info.Name] = info
+			owner, _ := s.node.Registry.Owner(info.Name)
+			_, isAdded := added[info.Name]
+			i, isLocal := slices.BinarySearchFunc(local, info, compareStates)
+			switch isOwner := owner.Node == node; {
+			case isLocal && isOwner:
+				local[i] = info
+			case !isLocal && (isOwner || !isAdded):
+				added[info.Name] = info
 			}
 		}
 	}
-	return slices.Collect(maps.Values(rooms)), unreachable
+	all := slices.AppendSeq(local, maps.Values(added))
+	slices.SortFunc(all, compareStates)
+	return all, unreachable
 }
 
-// matches reports whether name contains search, in any case.
-func matches(name, search string) bool {
-	return search == "" || strings.Contains(strings.ToLower(name), strings.ToLower(search))
+func compareStates(a, b State) int { return strings.Compare(a.Name, b.Name) }
+
+// matches reports whether a room's name or title contains search, in any case.
+func (s *Service) matches(name, search string) bool {
+	if search == "" {
+		return true
+	}
+	settings, _ := s.node.Registry.Room(name)
+	return strings.Contains(strings.ToLower(name+"\n"+settings.Title), strings.ToLower(search))
 }
 
 // serveActiveRooms returns this node's rooms in a span, without their tracks. It
@@ -101,7 +115,7 @@ func (s *Service) serveActiveRooms(_ context.Context, query url.Values) (any, er
 		if span.Last != "" && name > span.Last {
 			break
 		}
-		if !matches(name, search) || listed != nil && !listed[name] {
+		if !s.matches(name, search) || listed != nil && !listed[name] {
 			continue
 		}
 		info, err := s.sfu.Info(name)

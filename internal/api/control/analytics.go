@@ -39,7 +39,7 @@ func (h *Analytics) summarize(w http.ResponseWriter, r *api.Request) error {
 			return err
 		}
 	}
-	result, err := h.Service.Summarize(r.Context(), request, h.Access.AdminScope(r.Caller))
+	result, err := h.Service.Summarize(r.Context(), request, h.Access.ScopeOf(r.Caller, auth.Admin))
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (h *Rooms) checkNew(r *api.Request, name string, c roomRequest) error {
 	if c.Created.Set {
 		c.roomReadOnly = roomReadOnly{Protected: c.Protected}
 	}
-	return c.checkReadOnly(h.view(cluster.Room{Name: name}, h.Service.StateOf(sfu.RoomInfo{}), h.urls(r, name)), r.Rebase(h.BaseURL))
+	return c.checkReadOnly(h.view(cluster.Room{Name: name}, h.Service.StateOf(sfu.RoomInfo{}), h.urlsFor(r)(name)), r.Rebase(h.BaseURL))
 }
 
 // reconcile refuses changed read-only fields. If the body has any, it also
@@ -59,7 +59,7 @@ func (h *Rooms) reconcile(r *api.Request, name string, c *roomRequest) error {
 		return err
 	}
 	info, _ := h.SFU.Info(name) // a room that is not on this node is idle here
-	current := h.view(settings, h.Service.StateOf(info), h.urls(r, name))
+	current := h.view(settings, h.Service.StateOf(info), h.urlsFor(r)(name))
 	c.Public.Set = differs(c.Public, current.Public)
 	c.MemberProof.Set = differs(c.MemberProof, current.MemberProof)
 	c.Program.Set = c.Program.Set && (current.Program == nil || c.Program.Value != *current.Program)

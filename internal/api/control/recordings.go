@@ -41,6 +41,7 @@ func (h *Recordings) Routes() []api.Route {
 		return h.withRecording(downloads.limit(h.whileAllowed(serve)))
 	}
 	return []api.Route{
+		{Method: "GET", Path: "/v1/recordings", Auth: api.InSomeRoom(auth.Record), Handler: h.listAll},
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
 		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
@@ -176,6 +177,37 @@ func (h *Recordings) list(w http.ResponseWriter, r *api.Request) error {
 	}
 	items, unreachable := h.Service.List(r.Context(), r.Room(), span.After, span.Count)
 	return httpx.WritePageAs(w, r.Request, items, func(m recording.Manifest) string { return m.Cursor() }, h.viewer(r), unreachable...)
+}
+
+// listedRecordingView is a recording in the list of all rooms.
+type listedRecordingView struct {
+	recordingView
+	RoomTitle  string `json:"room_title"`
+	RoomExists bool   `json:"room_exists"`
+}
+
+// listAll lists the recordings of all rooms that the caller may record, the newest first.
+func (h *Recordings) listAll(w http.ResponseWriter, r *api.Request) error {
+	span, err := parseSpan(r)
+	if err != nil {
+		return err
+	}
+	items, unreachable := h.Service.Newest(r.Context(), h.Access.ScopeOf(r.Caller, auth.Record), descending(span.After), span.Count)
+	view := h.viewer(r)
+	return httpx.WritePageAs(w, r.Request, items, func(m recording.Manifest) string { return descending(m.Cursor()) },
+		func(m recording.Manifest) listedRecordingView {
+			settings, exists := h.Locate.Node.Registry.Room(m.Room)
+			return listedRecordingView{view(m), settings.Title, exists}
+		}, unreachable...)
+}
+
+// descending reverses the order of keys that have one length. It is its own inverse.
+func descending(key string) string {
+	inverted := []byte(key)
+	for i := range inverted {
+		inverted[i] ^= 0xff
+	}
+	return string(inverted)
 }
 
 type recordingRequest struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
 const (
@@ -26,6 +27,7 @@ const (
 type Revocations struct {
 	Registry *cluster.Node
 	Access   *access.Authority
+	Sessions *sessioninfo.Directory
 	// AuthWebhook means that a webhook verifies tokens, whose lifetime then has no limit.
 	AuthWebhook bool
 }
@@ -52,6 +54,13 @@ type revocationView struct {
 
 func viewRevocation(r cluster.Revocation) revocationView {
 	return revocationView{r.ID, r.TokenID, r.Identity, r.Room, httpx.TimeOrNil(r.Before), httpx.TimeOrNil(r.Expires)}
+}
+
+// newRevocationView is a revocation with its effect.
+type newRevocationView struct {
+	revocationView
+	Sessions    int      `json:"sessions"`
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 type revocationRequest struct {
@@ -122,7 +131,8 @@ func (h *Revocations) create(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	return httpx.WriteJSON(w, http.StatusCreated, viewRevocation(created))
+	sessions, unreachable := h.Sessions.EndedBy(r.Context(), created.ID)
+	return httpx.WriteJSON(w, http.StatusCreated, newRevocationView{viewRevocation(created), sessions, unreachable})
 }
 
 // allowsRoomOrAll reports whether the caller has the grant in the room or, if room is

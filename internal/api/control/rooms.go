@@ -19,9 +19,6 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// maxSearch limits the query parameter "search" to the length of a room name, in bytes.
-const maxSearch = 64
-
 // Rooms serves /v1/rooms.
 type Rooms struct {
 	Locate  *api.Locator
@@ -59,24 +56,6 @@ type roomRequest struct {
 func parseSpan(r *api.Request) (noderpc.Span, error) {
 	limit, after, err := httpx.ParsePage(r.Request)
 	return noderpc.Span{After: after, Count: limit + 1}, err
-}
-
-// list returns the rooms that the caller administers and whose names contain the query
-// parameter "search", in any case.
-func (h *Rooms) list(w http.ResponseWriter, r *api.Request) error {
-	span, err := parseSpan(r)
-	if err != nil {
-		return err
-	}
-	search := r.URL.Query().Get("search")
-	if len(search) > maxSearch {
-		return problem.Newf("query-malformed", "search must have at most %d bytes.", maxSearch)
-	}
-	rooms, unreachable := h.Service.List(r.Context(), span, search, func(name string) bool { return r.Caller.Allows(name, auth.Admin) })
-	return httpx.WritePageAs(w, r.Request, rooms, func(info room.State) string { return info.Name },
-		func(info room.State) roomView {
-			return h.view(h.Service.SettingsOf(info.RoomInfo), info, h.urls(r, info.Name))
-		}, unreachable...)
 }
 
 func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
@@ -206,7 +185,7 @@ func noContent(w http.ResponseWriter, err error) error {
 // write responds with a room and its ETag, or with 304 if the client has that version.
 func (h *Rooms) write(w http.ResponseWriter, r *api.Request, status int, settings cluster.Room) error {
 	info, _ := h.SFU.Info(settings.Name) // zero if the room has ended since
-	body, err := json.Marshal(h.view(settings, h.Service.StateOf(info), h.urls(r, settings.Name)))
+	body, err := json.Marshal(h.view(settings, h.Service.StateOf(info), h.urlsFor(r)(settings.Name)))
 	if err != nil {
 		return fmt.Errorf("encode room: %w", err)
 	}

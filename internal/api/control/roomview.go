@@ -145,7 +145,7 @@ func (h *Rooms) view(r cluster.Room, state room.State, urls roomURLs) roomView {
 		Live:            info.Live,
 		Health:          httpx.StringOrNil(state.Health),
 		Publications:    len(info.Publications),
-		Viewers:         info.Viewers + info.Beyond,
+		Viewers:         info.ClusterViewers(),
 		Audience:        audience.Of(info),
 		URLs:            urls,
 	}
@@ -167,21 +167,26 @@ func (h *Rooms) view(r cluster.Room, state room.State, urls roomURLs) roomView {
 	return v
 }
 
-// urls returns the URLs of a room for the client of a request.
-func (h *Rooms) urls(r *api.Request, room string) roomURLs {
+// urlsFor returns a function that gives the URLs of a room for the client of a request.
+func (h *Rooms) urlsFor(r *api.Request) func(room string) roomURLs {
 	base := r.Rebase(h.BaseURL)
-	return roomURLs{
-		WHIP:    base + "/whip/" + room,
-		WHEP:    base + "/whep/" + room,
-		Events:  base + "/v1/rooms/" + room + "/events",
-		Play:    base + "/play/" + room,
-		Publish: base + "/publish/" + room,
-		Meet:    base + "/meet/" + room,
-		Embed:   base + "/embed/" + room,
-		HLS:     base + "/hls/" + room + "/index.m3u8",
-		DVR:     base + "/dvr/" + room + "/index.m3u8",
-		RTMP:    streamURL(r.Rebase(h.RTMPURL), "/"+room),
-		SRT:     streamURL(r.Rebase(h.SRTURL), "?streamid=publish:"+room),
-		RTSP:    streamURL(r.Rebase(h.RTSPURL), "/"+room),
+	rtmp := r.Rebase(h.RTMPURL)
+	srt := r.Rebase(h.SRTURL)
+	rtsp := r.Rebase(h.RTSPURL)
+	return func(room string) roomURLs {
+		return roomURLs{
+			WHIP:    base + "/whip/" + room,
+			WHEP:    base + "/whep/" + room,
+			Events:  base + "/v1/rooms/" + room + "/events",
+			Play:    base + "/play/" + room,
+			Publish: base + "/publish/" + room,
+			Meet:    base + "/meet/" + room,
+			Embed:   base + "/embed/" + room,
+			HLS:     base + "/hls/" + room + "/index.m3u8",
+			DVR:     base + "/dvr/" + room + "/index.m3u8",
+			RTMP:    streamURL(rtmp, "/"+room),
+			SRT:     streamURL(srt, "?streamid=publish:"+room),
+			RTSP:    streamURL(rtsp, "/"+room),
+		}
 	}
 }

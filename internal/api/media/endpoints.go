@@ -70,6 +70,16 @@ func playbackOf(r *api.Request) sfu.Playback {
 	return whep.PlaybackOf(r.Room(), r.Param("publication"), r.URL.Query())
 }
 
+// isPreview reports whether an administrator asks to watch without being counted. Other callers'
+// parameter is ignored, or viewers could hide from limits and analytics.
+func (e *Endpoints) isPreview(r *api.Request) bool {
+	if targetOf(r).Action != auth.Subscribe || r.URL.Query().Get("preview") != "true" {
+		return false
+	}
+	_, err := e.Access.Enter(r.Context(), r.Credentials, r.Room(), auth.Admin) // r.Caller may be anonymous in a public room
+	return err == nil
+}
+
 // probeWHIP responds to GET without content (RFC 9725 section 4.1).
 func probeWHIP(w http.ResponseWriter, _ *api.Request) error {
 	w.Header().Set("Accept-Post", api.SDP)
@@ -181,6 +191,8 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(ht
 		return err
 	}
 	return e.Gate.AdmitPlayback(ctx, r.Caller, target, r.Subnet(), playbackOf(r), func(labels session.Labels) error {
+		labels.Preview = e.isPreview(r)
+		reports := e.Analytics != nil && target.Action == auth.Subscribe && !labels.Preview
 		defer e.Analytics.Expect(labels, r.Request)()
 		var body bytes.Buffer // for further attempts; the endpoint limits how much it reads
 		offer := new(*r.Request)
@@ -189,7 +201,7 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(ht
 			io.Closer
 		}{io.TeeReader(r.Body, &body), r.Body}
 		return e.Gate.TakePlace(ctx, labels, func() error {
-			err := endpoint(&linkWriter{w, r.Request, e.ICEServers, e.Analytics != nil && target.Action == auth.Subscribe}, offer, labels)
+			err := endpoint(&linkWriter{w, r.Request, e.ICEServers, reports}, offer, labels)
 			if err != nil {
 				offer = httpx.WithBody(r.Request, body.Bytes())
 			}

@@ -38,6 +38,7 @@ func (e *Endpoints) place(w http.ResponseWriter, r *api.Request) (served bool, e
 	}
 	offer := placement.Offer{Room: target.Room, Publication: target.Publication, Viewer: target.Action == auth.Subscribe, Hops: r.Hops()}
 	offer.Regions = []string{r.URL.Query().Get("region"), e.Regions.Lookup(httpx.RemoteAddr(r.Request))}
+	offer.Preview = e.isPreview(r)
 	offer.Group = r.URL.Query().Get(whep.BudgetParameter)
 	if offer.Viewer {
 		offer.Rate = func() int64 { return e.WHEP.Rooms.ExpectedRate(playbackOf(r)) }

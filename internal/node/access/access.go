@@ -112,7 +112,7 @@ func (a *Authority) Apply(c cluster.Change) {
 	switch c.Kind {
 	case cluster.Revoked:
 		a.revoked.add(*c.Revocation)
-		a.leases.revoke(*c.Revocation)
+		a.revoked.setEnded(c.Revocation.ID, a.leases.revoke(*c.Revocation))
 	case cluster.Unrevoked, cluster.RevocationExpired:
 		a.revoked.remove(c.Revocation.ID)
 	case cluster.RoomUpdated:

@@ -108,13 +108,13 @@ func (l *leases) end(x *lease) {
 	}
 }
 
-// revoke ends the leases that a revocation matches.
-func (l *leases) revoke(r cluster.Revocation) {
-	l.endIf(keyOf(r), func(b bearer, room string) bool { return matches(r, b, room) })
+// revoke ends the leases that a revocation matches, and returns how many were of sessions.
+func (l *leases) revoke(r cluster.Revocation) int {
+	return l.endIf(keyOf(r), func(b bearer, room string) bool { return matches(r, b, room) })
 }
 
-// endIf ends those leases under a key for which revoked returns true.
-func (l *leases) endIf(key leaseKey, revoked func(b bearer, room string) bool) {
+// endIf ends those leases under a key for which revoked returns true. It returns how many were of sessions.
+func (l *leases) endIf(key leaseKey, revoked func(b bearer, room string) bool) (sessions int) {
 	candidates := map[*lease]bearer{}
 	l.mu.Lock()
 	sets := []map[*lease]struct{}{l.by[key]}
@@ -128,10 +128,15 @@ func (l *leases) endIf(key leaseKey, revoked func(b bearer, room string) bool) {
 	}
 	l.mu.Unlock()
 	for x, b := range candidates {
-		if revoked(b, x.room) {
-			l.end(x)
+		if !revoked(b, x.room) {
+			continue
+		}
+		l.end(x)
+		if x.id != "" {
+			sessions++
 		}
 	}
+	return sessions
 }
 
 // present reports whether the bearer's participant has a session in the room.

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ type revocations struct {
 	mu   sync.RWMutex             // guards the fields below
 	keys map[string]revocationKey // by revocation ID
 	by   map[revocationKey]map[string]cluster.Revocation
+	// ended counts the sessions that each revocation has ended on this node, by its ID.
+	ended map[string]int
 }
 
 // revocationKey includes the room, so that many revocations there do not slow other rooms.
@@ -77,6 +80,24 @@ func (s *revocations) replace(all []cluster.Revocation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.keys, s.by = fresh.keys, fresh.by
+	s.ended = map[string]int{}
+}
+
+func (s *revocations) setEnded(id string, sessions int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended[id] = sessions
+}
+
+// EndedBy returns the number of sessions that a new revocation has ended on this node.
+func (a *Authority) EndedBy(ctx context.Context, revocation string) (sessions int) {
+	a.holds(ctx, func() (applied bool) {
+		a.revoked.mu.RLock()
+		defer a.revoked.mu.RUnlock()
+		sessions, applied = a.revoked.ended[revocation]
+		return applied
+	})
+	return sessions
 }
 
 func (s *revocations) remove(id string) {
@@ -91,6 +112,7 @@ func (s *revocations) removeLocked(id string) {
 		return
 	}
 	delete(s.keys, id)
+	delete(s.ended, id)
 	delete(s.by[key], id)
 	if len(s.by[key]) == 0 {
 		delete(s.by, key)

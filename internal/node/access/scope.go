@@ -21,12 +21,12 @@ func (s Scope) Contains(room string) bool {
 // IsAll reports whether the set contains every room.
 func (s Scope) IsAll() bool { return len(s.Except) == 0 && slices.Contains(s.Rooms, "*") }
 
-// AdminScope returns the rooms that p administers: those of its token, except the ones in
+// ScopeOf returns the rooms in which p has a grant: those of its token, except the ones in
 // which it is revoked.
-func (a *Authority) AdminScope(p Principal) Scope {
-	scope := Scope{Rooms: p.Patterns(auth.Admin)}
+func (a *Authority) ScopeOf(p Principal, grant auth.Grant) Scope {
+	scope := Scope{Rooms: p.Patterns(grant)}
 	scope.Except = slices.DeleteFunc(a.revoked.rooms(), func(room string) bool {
-		return !scope.Contains(room) || p.Allows(room, auth.Admin)
+		return !scope.Contains(room) || p.Allows(room, grant)
 	})
 	return scope
 }

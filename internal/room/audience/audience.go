@@ -38,7 +38,7 @@ const (
 // Of returns the number of a room's viewers of all protocols and nodes. HLS viewers count
 // only while it is live, because anyone can claim to be one.
 func Of(info sfu.RoomInfo) int {
-	n := info.Viewers + info.Beyond
+	n := info.ClusterViewers()
 	if info.Live {
 		n += info.HLSViewers
 	}

@@ -28,6 +28,9 @@ func (s *sessions) apply(e session.Event) {
 		}
 		return
 	}
+	if e.Labels.Preview {
+		return
+	}
 	if isLinkProblem(e.CauseBefore) {
 		s.Struggling--
 	}

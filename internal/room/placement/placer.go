@@ -73,6 +73,7 @@ func NewPlacer(n *node.Node, rpc *noderpc.RPC, edges *Edges, link *uplink.Link, 
 type Offer struct {
 	Room        string
 	Viewer      bool
+	Preview     bool     // the viewer needs the room's owner, which alone can leave it out of the counts
 	Publication string   // "" for the program
 	Regions     []string // where the client would like to be served, best first; unknown ones are skipped
 	Group       string   // viewers with the same value, if not empty, should be on one node
@@ -103,6 +104,8 @@ func (p *Placer) Place(ctx context.Context, o Offer) (node string, err error) {
 		owner.Node = ""
 	}
 	switch steered := cmp.Or(p.nodeOfGroup(o, owner.Node, settings.Locked), p.steer(o, owner.Node)); {
+	case owned && o.Preview:
+		return owner.Node, nil
 	case steered != "":
 		return steered, nil
 	case owned && owner.Node == self:

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
@@ -17,10 +16,11 @@ import (
 )
 
 const (
-	pathList       = "/node/recordings"      // lists a node's recordings of a room
-	pathHas        = "/node/recording"       // reports whether a node has a recording
-	pathHolds      = "/node/holds-recording" // like pathHas, but also while the recording moves or is being recovered
-	pathStopSeries = "/node/stop-series"     // stops the continuation of a recording
+	pathList       = "/node/recordings"        // lists a node's recordings of a room
+	pathNewest     = "/node/newest-recordings" // lists a node's recordings of many rooms
+	pathHas        = "/node/recording"         // reports whether a node has a recording
+	pathHolds      = "/node/holds-recording"   // like pathHas, but also while the recording moves or is being recovered
+	pathStopSeries = "/node/stop-series"       // stops the continuation of a recording
 
 	// scanWait is how long a request waits for a scan of the store. It is shorter than
 	// noderpc.QueryTimeout.
@@ -47,45 +47,14 @@ type Found struct {
 
 func (s *Service) serveLookups() {
 	s.rpc.HandleQuery(pathUsage, s.serveUsage)
-	s.rpc.HandleQuery(pathList, func(ctx context.Context, q url.Values) (any, error) {
-		_ = s.Archive.Catalog().Refresh(ctx, scanWait) // see FindLocal
-		limit, err := strconv.Atoi(q.Get("limit"))
-		if err != nil { // older nodes send no limit, and also respond with their whole list
-			return s.Archive.List(q.Get("room")), nil //nolint:nilerr // see above
-		}
-		return s.Archive.Page(q.Get("room"), q.Get("after"), limit), nil
-	})
+	s.rpc.HandleQuery(pathList, s.serveList)
+	s.rpc.HandleQuery(pathNewest, s.serveNewest)
 	s.rpc.HandleQuery(pathHas, func(ctx context.Context, q url.Values) (any, error) {
 		_, found := s.FindLocal(ctx, q.Get("id"))
 		return found, nil
 	})
 	s.rpc.HandleQuery(pathHolds, func(_ context.Context, q url.Values) (any, error) { return s.Archive.Holds(q.Get("id")), nil })
 	noderpc.Handle(s.rpc, pathStopSeries, s.Archive.StopSeries)
-}
-
-// List merges up to limit recordings of a room, after a cursor, from each node and from
-// the store. It also returns the nodes whose recordings are missing.
-func (s *Service) List(ctx context.Context, room, after string, limit int) (_ []recording.Manifest, unreachable []string) {
-	query := url.Values{"room": {room}, "after": {after}, "limit": {strconv.Itoa(limit)}}
-	pages, silent := noderpc.Gather[[]recording.Manifest](ctx, s.rpc, pathList, query)
-	unreachable, catalog := s.Roster.Unreachable(ctx, silent), s.Archive.Catalog()
-	scanErr := catalog.Refresh(ctx, scanWait)
-	pages[s.node.ID] = s.Archive.Page(room, after, limit)
-	known := make(map[string]recording.Manifest)
-	for _, page := range pages {
-		for _, m := range page {
-			// Two nodes report a recording that is moving between them. The later one wins.
-			if cursor := m.Cursor(); len(m.Nodes) >= len(known[cursor].Nodes) {
-				known[cursor] = m
-			}
-		}
-	}
-	items, err := catalog.Page(ctx, room, after, limit, known)
-	if err = errors.Join(scanErr, err); err != nil {
-		s.log.Debug("the store's part of a list is missing", "room", room, "err", err)
-		unreachable = append(unreachable, unreachableStore)
-	}
-	return items, unreachable
 }
 
 // FindLocal returns a recording of this node's archive. For a stored recording it first

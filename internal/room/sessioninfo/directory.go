@@ -18,7 +18,10 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const pathSessions = "/node/sessions" // lists a node's sessions in a room
+const (
+	pathSessions = "/node/sessions" // lists a node's sessions in a room
+	pathEnded    = "/node/ended"    // counts the sessions that a revocation has ended on a node
+)
 
 // Config configures a Directory.
 type Config struct {
@@ -28,6 +31,8 @@ type Config struct {
 	SFU    *sfu.Rooms
 	WHEP   *whep.Endpoint
 	Tokens *access.Sessions
+	// EndedBy is access.Authority.EndedBy.
+	EndedBy func(ctx context.Context, revocation string) int
 	// Freezes is analytics.Collector.Freezes.
 	Freezes func(session string) *int64
 	// LacksFFmpeg reports whether no node can transcode.
@@ -43,7 +48,20 @@ func New(cfg Config) *Directory {
 	cfg.RPC.HandleQuery(pathSessions, func(_ context.Context, q url.Values) (any, error) {
 		return d.listLocal(q.Get("room"), q.Get("state"), noderpc.ParseSpan(q)), nil
 	})
+	cfg.RPC.HandleQuery(pathEnded, func(ctx context.Context, q url.Values) (any, error) {
+		return cfg.EndedBy(ctx, q.Get("revocation")), nil
+	})
 	return d
+}
+
+// EndedBy returns the number of sessions that a new revocation has ended on all nodes, and the
+// nodes that did not respond.
+func (d *Directory) EndedBy(ctx context.Context, revocation string) (sessions int, unreachable []string) {
+	byNode, unreachable := noderpc.Gather[int](ctx, d.cfg.RPC, pathEnded, url.Values{"revocation": {revocation}})
+	for _, n := range byNode {
+		sessions += n
+	}
+	return sessions + d.cfg.EndedBy(ctx, revocation), unreachable
 }
 
 // Describe converts a session of this node.

@@ -21,6 +21,7 @@ type Session struct {
 	Identity    string       `json:"identity,omitempty"`
 	Claimed     bool         `json:"claimed,omitempty"` // the caller chose the identity
 	Name        string       `json:"name,omitempty"`    // the display name
+	Preview     bool         `json:"preview,omitempty"` // see session.Labels
 	Expires     *httpx.Time  `json:"expires,omitempty"` // the session ends with its token
 	State       string       `json:"state"`
 	Cause       *string      `json:"cause"`
@@ -89,7 +90,7 @@ type sent struct {
 // describe converts a session. pub is its publication, or zero for a viewer.
 func (d *Directory) describe(s session.Info, pub sfu.PublicationInfo) Session {
 	out := Session{
-		ID: s.ID, Room: s.Labels.Room, Publication: s.Labels.Publication, Role: s.Role,
+		ID: s.ID, Room: s.Labels.Room, Publication: s.Labels.Publication, Role: s.Role, Preview: s.Labels.Preview,
 		Identity: s.Labels.Identity, Name: s.Labels.Name, Claimed: access.AdmissionOf(s.Labels).Participant().Claimed,
 		State: s.State, Cause: httpx.StringOrNil(string(s.Cause)), Since: httpx.Time(s.Since),
 		Protocol: cmp.Or(s.Labels.Protocol, "webrtc"), Transport: cmp.Or(s.Transport, session.TransportUDP), Node: d.cfg.NodeID,

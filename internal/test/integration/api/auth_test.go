@@ -229,6 +229,8 @@ var requiredToken = map[string]string{
 	"GET /v1/rooms/:room/recordings":                  "record-key-1",
 	"HEAD /v1/rooms/:room/recordings":                 "record-key-1",
 	"POST /v1/rooms/:room/recordings":                 "record-key-1",
+	"GET /v1/recordings":                              "record-key-1",
+	"HEAD /v1/recordings":                             "record-key-1",
 	"GET /v1/recordings/:recording":                   "record-key-1",
 	"HEAD /v1/recordings/:recording":                  "record-key-1",
 	"DELETE /v1/recordings/:recording":                "record-key-1",

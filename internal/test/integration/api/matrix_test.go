@@ -127,6 +127,7 @@ var accessMatrix = map[string]string{
 	"GET /v1/analytics/summary":                      forAdmins + " other-room",
 	"GET /v1/revocations":                            forAdmins + " other-room",
 	"DELETE /v1/revocations/:id":                     forAdmins + " other-room",
+	"GET /v1/recordings":                             forRecorders + " other-room",
 	"GET /v1/recordings/:recording":                  forRecorders + " other-room",
 	"DELETE /v1/recordings/:recording":               forRecorders + " other-room",
 	"POST /v1/recordings/:recording/stop":            forRecorders + " other-room",
