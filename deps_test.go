@@ -124,7 +124,7 @@ var mayImport = map[string][]string{
 	"sfu":                         {"sfu/bitstream", "egress", "egress/adapt", "github.com/pion"},
 	"sfu/bitstream":               {},
 	"turnsrv":                     {"github.com/pion"},
-	"web":                         {},
+	"web":                         {"github.com/evanw/esbuild"},
 	"whep":                        {"session", "session/sse", "sfu", "egress", "egress/adapt", "github.com/pion"},
 	"whip":                        {"session", "session/sse", "sfu", "egress", "github.com/pion"},
 }

@@ -6,6 +6,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/base/acceptenc"
 )
 
 // Cache policies. Pages are revalidated on every load, at the cost of an empty 304,
@@ -73,18 +75,18 @@ func policyHeader(cfg Config, capture string, directives ...string) http.Header 
 // pageHandler serves one page for any path; the gateway does the routing.
 type pageHandler struct {
 	header  http.Header
-	file    file
-	slashed file // for a path with a trailing slash
+	file    func() file
+	slashed func() file // for a path with a trailing slash
 }
 
 // ServeHTTP implements http.Handler.
 func (p *pageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), p.header) // the values are shared and never changed
 	if r.URL.Path != "/" && strings.HasSuffix(r.URL.Path, "/") {
-		serve(w, r, previewed(r, p.slashed))
+		serve(w, r, previewed(r, p.slashed()))
 		return
 	}
-	serve(w, r, previewed(r, p.file))
+	serve(w, r, previewed(r, p.file()))
 }
 
 // assetHandler serves the embedded files, except the HTML pages.
@@ -110,6 +112,9 @@ func (a *assetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		version, name = "", rest
 	}
 	f, ok := a.files[name]
+	if !ok {
+		f, ok = bundledFile(name)
+	}
 	if !ok || path.Ext(name) == ".html" {
 		http.NotFound(w, r)
 		return
@@ -141,7 +146,7 @@ func serve(w http.ResponseWriter, r *http.Request, f file) {
 	}
 	body, etag := f.plain(), `"`+f.etag+`"`
 	h.Add("Vary", "Accept-Encoding")
-	if len(f.gzipped()) > 0 && acceptsGzip(r.Header.Values("Accept-Encoding")) {
+	if len(f.gzipped()) > 0 && acceptenc.Gzip(r.Header) {
 		// Each representation needs its own strong ETag.
 		body, etag = f.gzipped(), `"`+f.etag+`-gzip"`
 		h.Set("Content-Encoding", "gzip")
@@ -158,24 +163,6 @@ func serve(w http.ResponseWriter, r *http.Request, f file) {
 	if r.Method == http.MethodGet {
 		_, _ = w.Write(body) // fails only if the client has disconnected
 	}
-}
-
-// acceptsGzip reports whether an Accept-Encoding header lists gzip with a nonzero
-// weight (RFC 9110 section 12.5.3).
-func acceptsGzip(values []string) bool {
-	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
-		coding, weight, _ := strings.Cut(item, ";")
-		if !strings.EqualFold(strings.TrimSpace(coding), "gzip") {
-			continue
-		}
-		q, found := strings.CutPrefix(strings.ReplaceAll(weight, " ", ""), "q=")
-		if !found {
-			return true
-		}
-		v, err := strconv.ParseFloat(q, 64)
-		return err == nil && v > 0
-	}
-	return false
 }
 
 // etagMatches reports whether If-None-Match lists etag, using weak comparison.

@@ -1,6 +1,7 @@
 // Package web serves the gateway's built-in pages: the room list, the player, the
 // publisher, calls, recordings and administration. They are plain ES modules and style
-// sheets, embedded as written, with no build step. The only third-party code is hls.js,
+// sheets, embedded as written, with no build step: the node joins a page's modules when that
+// page is first requested. The only third-party code is hls.js,
 // which is embedded if scripts/hlsjs has put it into third_party before the build.
 // Otherwise it comes from Config.FetchHLSJS. Either way, browsers load it from the node.
 //
@@ -13,7 +14,7 @@
 // hls.js, and it adds a version to the asset paths, so that browsers can cache
 // assets indefinitely without mixing the scripts of two releases.
 //
-// The package starts no goroutines, and the pages are immutable after New.
+// The package leaves no goroutines running, and the pages are immutable after New.
 package web
 
 import (
@@ -112,8 +113,8 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		source := files[name].plain
 		return &pageHandler{
 			header:  header,
-			file:    newFile(name, func() []byte { return finish(edit(source())) }),
-			slashed: newFile(name, func() []byte { return finish(forTrailingSlash(edit(source()))) }),
+			file:    lazyFile(name, func() []byte { return finish(edit(withBundle(source()))) }),
+			slashed: lazyFile(name, func() []byte { return finish(forTrailingSlash(edit(withBundle(source())))) }),
 		}
 	}
 	page := func(name string) *pageHandler { return pageOf(name, withFFmpegCommand) }
@@ -155,6 +156,14 @@ func newFile(name string, load func() []byte) file {
 		gzipped:     sync.OnceValue(func() []byte { return compress(plain()) }),
 		etag:        base64.RawURLEncoding.EncodeToString(sum[:12]),
 	}
+}
+
+// lazyFile is newFile for content that is costly to make.
+func lazyFile(name string, load func() []byte) func() file {
+	return sync.OnceValue(func() file {
+		content := load()
+		return newFile(name, func() []byte { return content })
+	})
 }
 
 func compress(content []byte) []byte {

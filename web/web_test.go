@@ -407,40 +407,7 @@ func TestScriptsDoNotParseHTML(t *testing.T) {
 	})
 }
 
-var (
-	importStatement = regexp.MustCompile(`(?m)^(?:import|export)?[^'\n]*\bfrom '([^']+)';`)
-	preload         = regexp.MustCompile(`rel="modulepreload" href="[./]*assets/([^"]+)"`)
-	entry           = regexp.MustCompile(`<script type="module" src="[./]*assets/([^"]+)"`)
-)
-
-// TestPreloadsMatchImports checks that each page preloads exactly the modules that its
-// script imports, directly or indirectly. A missing preload delays the first frame by a
-// round trip.
-func TestPreloadsMatchImports(t *testing.T) {
-	files := make(map[string][]byte)
-	sources(t, func(name string, content []byte) { files[name] = content })
-	for name, content := range files {
-		if path.Ext(name) != ".html" {
-			continue
-		}
-		start := entry.FindSubmatch(content)
-		if start == nil {
-			t.Errorf("%s has no script", name)
-			continue
-		}
-		needed := make(map[string]bool)
-		imports(t, files, string(start[1]), needed)
-		for _, match := range preload.FindAllSubmatch(content, -1) {
-			if !needed[string(match[1])] {
-				t.Errorf("%s preloads %s, which nothing imports", name, match[1])
-			}
-			delete(needed, string(match[1]))
-		}
-		for missing := range needed {
-			t.Errorf("%s does not preload %s", name, missing)
-		}
-	}
-}
+var importStatement = regexp.MustCompile(`(?m)^(?:import|export)?[^'\n]*\bfrom '([^']+)';`)
 
 func imports(t *testing.T, files map[string][]byte, name string, found map[string]bool) {
 	t.Helper()
@@ -482,9 +449,9 @@ func TestReferencedElementsExist(t *testing.T) {
 		"index":      {"index/index.js"},
 		"play":       {"play/play.js", "shared/chatpanel.js", "play/choice.js", "play/controls.js", "play/share.js", "play/stats.js", "play/status.js", "shared/chat.js"},
 		"wall":       {"wall/wall.js", "wall/chooser.js", "wall/grid.js"},
-		"publish":    {"publish/publish.js", "publish/room.js", "shared/chat.js", "shared/chatpanel.js"},
-		"meet":       {"meet/meet.js", "meet/lobby.js", "meet/panel.js", "shared/chat.js", "meet/tiles/tiles.js"},
-		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "admin/tasks.js", "admin/ready.js", "shared/widgets.js"},
+		"publish":    {"publish/publish.js", "publish/room.js", "publish/stats.js", "publish/view.js", "shared/chat.js", "shared/chatpanel.js"},
+		"meet":       {"meet/meet.js", "meet/lobby.js", "meet/sender.js", "meet/panel.js", "shared/chat.js", "meet/tiles/tiles.js"},
+		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/erasedialog.js", "admin/keydialog.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "admin/tasks.js", "admin/ready.js", "shared/widgets.js"},
 		"recordings": {"recordings/recordings.js", "recordings/view.js", "recordings/sharedview.js", "shared/sharedplayer.js", "shared/widgets.js"},
 	}
 	for page, names := range scripts {

@@ -65,7 +65,7 @@ export async function run() {
   (await import('./direct.js')).directRules(equal);
   await (await import('./direct.js')).refusedReport(equal);
   (await import('./charts.js')).charts(equal);
-  media(await import('../assets/meet/media.js'));
+  choice(await import('../assets/meet/choice.js'));
   callNotices(await import('../assets/meet/notices.js'), await import('../assets/client/problem.js'));
   views(await import('../assets/meet/view.js'), await import('../assets/meet/tiles/tiles.js'), await import('../assets/client/room/roster.js'));
   return failures;
@@ -507,14 +507,8 @@ function membership(m) {
   equal('renewed in time', [m.renewalDelay(40000), m.renewalDelay(100), m.renewalDelay(1e12)], [30000, 1000, 2147483647]);
 }
 
-/** @param {typeof import('../assets/meet/media.js')} m */
-function media(m) {
-  /** @type {import('../assets/client/publisher/capture.js').CaptureOptions} */
-  const options = partial({ source: 'camera', audio: true, cameraId: 'c', microphoneId: 'm' });
-  /** @param {(typeof options)[]} list */
-  const short = (list) => list.map((w) => `${w.source}/${w.audio}/${w.cameraId}/${w.microphoneId}`);
-  equal('capture fallbacks', short(m.captureFallbacks(options)), ['camera/true/c/m', 'camera/true//', 'none/true//m', 'camera/false/c/']);
-  equal('a microphone alone', short(m.captureFallbacks({ ...options, source: 'none', microphoneId: '', cameraId: '' })), ['none/true//']);
+/** @param {typeof import('../assets/meet/choice.js')} m */
+function choice(m) {
   const saved = localStorage.getItem('sluice.meet');
   m.saveChoice({ name: 'Ann', camera: 'off', microphone: '', speaker: 's' });
   equal('saved choice', m.loadChoice(), { name: 'Ann', camera: 'off', microphone: '', speaker: 's' });
@@ -534,7 +528,7 @@ function callNotices(m, { Problem }) {
   equal('password prompt', [join(403, 'join-refused', false), join(403, 'join-refused', true), join(401, '', false)],
     [[m.NOTICES.password.title, true], [m.NOTICES.wrong.title, true], [m.NOTICES.password.title, true]]);
   equal('no password prompt', [join(403, 'room-locked', false), join(429, '', false), join(0, '', false)],
-    [[m.NOTICES.locked.title, false], [m.NOTICES.limited.title, false], ['The gateway does not respond.', false]]);
+    [[m.NOTICES.locked.title, false], ['Too many attempts.', false], ['The gateway does not respond.', false]]);
   for (const status of [0, 400, 401, 403, 404, 409, 422, 429, 500, 503]) {
     const notice = m.noticeForJoin(new Problem({ status }), false);
     equal(`notice for a join with ${status}`, Boolean(notice.title && notice.next), true);

@@ -15,6 +15,14 @@ export interface Listing<T> {
   unreachable: string[];
 }
 
+export interface RoomTotals {
+  rooms: number;
+  live: number;
+  publications: number;
+  audience: number;
+  health: Record<string, { rooms: number; first: { name: string; title: string }[] }>;
+}
+
 export interface Room {
   name: string;
   wait: boolean;
@@ -320,6 +328,7 @@ export interface Session extends Status {
   identity?: string;
   name?: string;
   claimed?: boolean;
+  preview?: boolean;
   protocol?: string;
   transport?: string;
   since: string;
@@ -391,6 +400,7 @@ export interface Presence {
 
 export interface PhoneSnapshot {
   calls: Call[];
+  missed?: { from: string; created: string }[];
   presence: Presence[];
   recordings?: SharedRecording[];
 }

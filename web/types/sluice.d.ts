@@ -266,6 +266,8 @@ export class Publisher extends Emitter<PublisherEvents> {
   setStream(stream: MediaStream): Promise<void>;
   /** 0 removes the limit. */
   setMaxBitrate(maxBitrate: number): Promise<void>;
+  /** 0 removes the limit. */
+  setMaxFramerate(maxFramerate: number): Promise<void>;
   /** Renews the session's token, or tries again after a failure. */
   setToken(token: Token): void;
   getStats(): Promise<RTCStatsReport | null>;
@@ -438,6 +440,12 @@ export class Room extends Emitter<RoomEventMap> {
   close(): void;
 }
 
+export interface MissedCall {
+  readonly from: string;
+  /** RFC 3339. */
+  readonly created: string;
+}
+
 export interface PhoneOptions {
   server?: string | URL;
   /** It needs an identity and the grant "call". */
@@ -506,6 +514,8 @@ export class Phone extends Emitter<PhoneEventMap> {
   readonly identity: string;
   /** Open and recent calls, by ID. */
   readonly calls: ReadonlyMap<string, PhoneCall>;
+  /** The unanswered call of each of the last 20 callers, oldest first, as of the latest connection. */
+  readonly missed: readonly MissedCall[];
   /** Whether each watched identity is online. */
   readonly online: ReadonlyMap<string, boolean>;
   /** The newest 20 that are shared with the user, newest first. */

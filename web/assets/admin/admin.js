@@ -15,7 +15,8 @@ import { notify, restrict, showText } from './widgets.js';
 import { Credentials } from '../shared/credentials.js';
 import { asProblem } from '../client/problem.js';
 import { $, $input, parseLocation, setText, setTitle, show } from '../shared/ui.js';
-import { drawPill, problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
+import { drawPill } from '../shared/widgets.js';
 
 /**
  * @typedef {object} Page what the page provides to its views
@@ -120,6 +121,7 @@ async function load() {
 
 /** @type {Promise<void> | null} */
 let refreshing = null;
+let loadedAt = 0;
 let refreshQueued = false; // a refresh was requested while one was running
 
 /** Reloads the view. It resolves once a load that began after this call has finished. */
@@ -128,6 +130,7 @@ function refresh() {
   refreshing ??= (async () => {
     while (refreshQueued) {
       refreshQueued = false;
+      loadedAt = performance.now();
       await load();
     }
     refreshing = null;
@@ -137,7 +140,9 @@ function refresh() {
 
 /** A refused token is not retried, because the node limits failed attempts by address. */
 function poll() {
-  if (!document.hidden && !refreshing && $('ask').hidden) refresh();
+  const { view } = currentTab();
+  const isDue = !('intervalMs' in view) || performance.now() - loadedAt > view.intervalMs - REFRESH_MS / 2;
+  if (isDue && !document.hidden && !refreshing && $('ask').hidden) refresh();
 }
 
 function showCurrentTab() {

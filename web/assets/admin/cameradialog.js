@@ -15,7 +15,8 @@ import { sourceLabel } from './roomstatus.js';
 import { onSubmit, showFormProblem, showText } from './widgets.js';
 import { asProblem } from '../client/problem.js';
 import { $, $input, $select, setText, show } from '../shared/ui.js';
-import { onClick, problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
+import { onClick } from '../shared/widgets.js';
 
 /** @typedef {'input' | 'verifying' | 'refused' | 'connecting' | 'failed' | 'connected'} Phase */
 
@@ -70,7 +71,7 @@ export class CameraDialog {
 
   /** @param {string} [room] by default, the camera gets a new one */
   async add(room = '') {
-    const { items } = await this.#page.api.rooms('', MAX_ROOMS);
+    const { items } = await this.#page.api.rooms(MAX_ROOMS);
     const options = items.filter((r) => !r.e2ee).map((r) => new Option(`${r.title ? `${r.title} · ` : ''}${r.name}${r.public ? ' (public)' : ''}`, r.name));
     if (room && !options.some((option) => option.value === room)) options.push(new Option(room));
     for (const option of options) option.defaultSelected = option.value === room;

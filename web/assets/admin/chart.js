@@ -151,7 +151,7 @@ export class Chart {
       svgElement('path', { class: 'grid', d: `M${MARGIN.left},${Math.round(y(value)) + 0.5}H${width - MARGIN.right}` }),
       svgElement('text', { x: MARGIN.left - 8, y: y(value) + 4, 'text-anchor': 'end' }, value ? this.#spec.series[0].text(value) : '0'),
     ]);
-    for (const { time, label } of timeTicks({ from, to: from + this.#intervals.length * this.#step }, Math.max(2, (width - MARGIN.left) / TICK_WIDTH))) {
+    for (const { time, label } of timeTicks({ from, to: from + this.#intervals.length * this.#step }, Math.max(1, (width - MARGIN.left) / TICK_WIDTH))) {
       const at = x((time - from) / this.#step);
       shapes.push(svgElement('path', { class: 'grid', d: `M${Math.round(at) + 0.5},${zero}v5` }));
       if (at < width - 18) shapes.push(svgElement('text', { x: at, y: height - 3, 'text-anchor': 'middle' }, label));

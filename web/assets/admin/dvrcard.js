@@ -11,7 +11,8 @@ import { missingGrant, restrict, showText, timeText } from './widgets.js';
 import { pageLink } from '../shared/links.js';
 import { bytesText } from '../shared/recordingformat.js';
 import { find, show, writeRows } from '../shared/ui.js';
-import { onClick, problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
+import { onClick } from '../shared/widgets.js';
 
 const REFRESH_MS = 5000;
 

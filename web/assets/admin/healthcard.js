@@ -8,7 +8,7 @@ import { bitrateText } from '../client/format.js';
 import { REPAIRED, VERDICTS } from './verdicts.js';
 import { showText } from './widgets.js';
 import { find, setText, show, writeRows } from '../shared/ui.js';
-import { problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
 
 /** @typedef {{bitrate: number, fps: number, gap_ms: number, loss: number, audience: number} | null} Second null before the history begins */
 

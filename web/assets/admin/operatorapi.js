@@ -74,8 +74,8 @@ export class OperatorAPI extends AdminAPI {
   }
 
   /** @param {string} room @returns {Promise<API.StreamKey & {secret: string}>} */
-  createStreamKey(room) {
-    return this.send('POST', roomPath(room, 'keys'), { name: 'Encoder' });
+  createStreamKey(room, name = 'Encoder') {
+    return this.send('POST', roomPath(room, 'keys'), { name });
   }
 
   /** @param {string} room @returns {Promise<{items: API.StreamKey[], last_refusal?: API.Refusal}>} */
@@ -131,9 +131,14 @@ export class OperatorAPI extends AdminAPI {
     return this.pages(`${roomPath(room, 'dvr')}?limit=${MAX_PAGE}`, Infinity, REPORT);
   }
 
-  /** @param {string} room */
-  eraseDVR(room) {
-    return this.send('DELETE', roomPath(room, 'dvr'));
+  /** @param {string} room @param {Date | null} to null for everything */
+  eraseDVR(room, to) {
+    return this.send('DELETE', roomPath(room, 'dvr') + (to ? `?to=${to.toISOString()}` : ''));
+  }
+
+  /** @param {number} limit @returns {Promise<API.Listing<API.Recording & {room: string, room_title: string, room_exists: boolean}>>} newest first */
+  allRecordings(limit) {
+    return this.pages(`v1/recordings?limit=${Math.min(limit, MAX_PAGE)}`, limit, REPORT);
   }
 
   /** @param {string} room */
@@ -211,9 +216,9 @@ export class OperatorAPI extends AdminAPI {
     return this.pages(`v1/revocations?limit=${Math.min(limit, MAX_PAGE)}`, limit);
   }
 
-  /** @param {Omit<API.Revocation, 'id'>} revocation */
+  /** @param {Omit<API.Revocation, 'id'>} revocation @returns {Promise<{sessions: number, unreachable?: string[]}>} */
   revoke(revocation) {
-    return this.send('POST', 'v1/revocations', revocation);
+    return this.send('POST', 'v1/revocations', revocation, REPORT);
   }
 
   /** @param {string} id */

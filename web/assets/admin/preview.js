@@ -1,8 +1,9 @@
 /**
- * The live picture on a room's page and in the camera dialog. The node counts it as a viewer.
+ * The live picture on a room's page and in the camera dialog. The node does not count it as a viewer.
  * @module
  */
 /** @import * as API from '../../types/api.js' */
+import { persist } from '../client/request.js';
 import { createElement, setText, show } from '../shared/ui.js';
 
 const hasWebRTC = () => typeof RTCPeerConnection === 'function';
@@ -18,7 +19,7 @@ export class Preview {
   constructor(page, element) {
     this.#page = page;
     this.#element = element;
-    for (const [name, value] of Object.entries({ server: page.base, muted: '' })) this.#player.setAttribute(name, value);
+    for (const [name, value] of Object.entries({ server: page.base, muted: '', preview: 'true' })) this.#player.setAttribute(name, value);
     element.append(this.#message);
   }
 
@@ -38,10 +39,10 @@ export class Preview {
     this.#player.setAttribute('publication', hasWebRTC() ? publication : '');
     if (this.#player.parentNode) return;
     this.#player.setAttribute('room', room.name);
-    Object.assign(this.#player, { token: canSubscribe ? this.#page.credentials.token : '' });
+    Object.assign(this.#player, { token: this.#page.credentials.token });
     show(this.#message, false);
     this.#element.append(this.#player);
-    import('../client/player.js').catch(() => this.stop('The player could not be loaded. Reload the page.'));
+    persist(() => import('../client/player.js'));
   }
 
   stop(message = '') {

@@ -5,7 +5,7 @@
 /** @import * as API from '../../types/api.js' */
 import { notify, onSubmit, showFormProblem, timeText } from './widgets.js';
 import { $, $input, cloneTemplate, find, setText, show } from '../shared/ui.js';
-import { KeyedList, confirmDialog, onClick } from '../shared/widgets.js';
+import { KeyedList, confirmDialog, count, onClick } from '../shared/widgets.js';
 
 /** @typedef {Omit<API.Revocation, 'id'>} Criteria */
 
@@ -16,6 +16,20 @@ const PAGE_SIZE = 100;
 function subjectText({ token_id: token, identity, room }) {
   const tokens = token ? `Token ${token}` : identity ? 'Tokens' : 'All tokens';
   return `${tokens}${identity ? ` of ${identity}` : ''} in ${room ?? 'all rooms'}`;
+}
+
+export const OWN_WARNING = 'This can include the token that you are signed in with. You then need another one to undo it.';
+
+/** @param {Criteria} criteria @param {API.Me | null} me */
+export const mayBeOwn = ({ identity, token_id: token }, me) => (identity ? identity === me?.identity : !token);
+
+/** Stores a revocation and reports its effect. @param {import('./operatorapi.js').OperatorAPI} api @param {Criteria} criteria */
+export async function revoke(api, criteria) {
+  const { sessions, unreachable = [] } = await api.revoke(criteria);
+  const unknown = unreachable.length > 0 ? ` No response from ${unreachable.join(', ')}, whose sessions are not counted.` : '';
+  const hint = 'To disconnect somebody who is watching, choose Revoke on their row under the room’s Details: a name is not an identity.';
+  if (sessions > 0) notify('good', `Revoked: ${subjectText(criteria)}. ${count(sessions, 'session')} ended.${unknown}`);
+  else notify('warn', `No session has ended, because none uses such a token.${unknown} Refused from now on: ${subjectText(criteria)}. ${hint}`);
 }
 
 /** @returns {Criteria} */
@@ -77,12 +91,9 @@ export class RevocationsView {
       showFormProblem(this.#form, 'Fill in an identity, a token ID, a room or the time of issue.', 'identity');
       return;
     }
-    const mayBeOwn = identity ? identity === this.#page.me?.identity : !token;
-    const warning = 'This can include the token that you are signed in with. You then need another one to undo it.';
-    if (mayBeOwn && !await confirmDialog(`Revoke: ${subjectText(criteria)}?`, warning, 'Revoke')) return;
-    await this.#page.api.revoke(criteria);
+    if (mayBeOwn(criteria, this.#page.me) && !await confirmDialog(`Revoke: ${subjectText(criteria)}?`, OWN_WARNING, 'Revoke')) return;
+    await revoke(this.#page.api, criteria);
     this.#discard();
-    notify('good', `Revoked: ${subjectText(criteria)}.`);
     this.#page.refresh();
   }
 

@@ -5,6 +5,8 @@
 /** @import * as API from '../../types/api.js' */
 import { confirmCertificate } from './certificate.js';
 import { erasureText } from './erasure.js';
+import { OWN_WARNING, mayBeOwn, revoke } from './revocations.js';
+import { kindOf, loadStatus } from './roomstatus.js';
 import { InviteDialog } from '../shared/invites.js';
 import { parseLocation } from '../shared/ui.js';
 import { confirmDialog } from '../shared/widgets.js';
@@ -20,7 +22,8 @@ const ITEM_NAMES = { keys: 'stream key', sources: 'camera', destinations: 'desti
  * @property {(publication: string) => Promise<Blob>} thumbnail
  * @property {(publication: string, muted: {audio: boolean, video: boolean}) => Promise<void>} mute
  * @property {(session: string, label: string) => Promise<void>} kick
- * @property {(base: string, kind?: string) => void} invite with a kind of room, it offers the links that suit it
+ * @property {(identity: string, label: string) => Promise<void>} revoke
+ * @property {(base: string, viewOnly?: boolean) => Promise<void>} invite without viewOnly, the user chooses
  * @property {(room: API.Room) => void} links
  * @property {() => Promise<void>} edit
  * @property {() => Promise<void>} newKey
@@ -30,11 +33,12 @@ const ITEM_NAMES = { keys: 'stream key', sources: 'camera', destinations: 'desti
  * @property {(edited?: API.Remote) => Promise<void>} restream
  * @property {(destination: API.Remote) => Promise<void>} toggle
  * @property {(kind: API.RemoteKind, remote: API.Remote) => Promise<void>} trust
- * @property {(kind: keyof typeof ITEM_NAMES, id: string, label: string) => Promise<void>} deleteItem
+ * @property {(kind: keyof typeof ITEM_NAMES, id: string, label: string, use?: string) => Promise<void>} deleteItem use says what the deletion ends
  */
 
 /** @param {import('./admin.js').Page} page @param {import('./rooms.js').Dialogs} dialogs @param {string} room @returns {Actions} */
-export function roomActions({ api, run, navigate }, dialogs, room) {
+export function roomActions(page, dialogs, room) {
+  const { api, run, navigate } = page;
   /** Titles need not be unique, so a question has the name too. */
   const describe = async () => {
     const title = await api.title(room);
@@ -54,24 +58,28 @@ export function roomActions({ api, run, navigate }, dialogs, room) {
         if (parseLocation('').query.has('room')) navigate('admin');
       }, `Deleted ${room}.`);
     },
-    eraseDVR: async () => {
-      const effect = `${await erasureText(api, room)} DVR stays on, and stores new video.`;
-      if (await confirmDialog(`Erase the DVR video of ${await describe()}?`, effect, 'Erase')) await run(() => api.eraseDVR(room), `Erased the DVR video of ${room}.`);
-    },
+    eraseDVR: async () => dialogs.erase.open(room, await describe()),
     thumbnail: (publication) => api.thumbnail(room, publication),
     mute: (publication, muted) => run(() => api.mute(room, publication, muted)),
     kick: async (session, label) => {
       if (await confirmDialog(`Kick ${label}?`, 'The session ends at once. A room token that it used cannot be used to rejoin.', 'Kick')) await run(() => api.kick(room, session));
     },
-    invite: async (base, kind = 'meeting') => {
-      const viewOnly = kind !== 'meeting';
-      new InviteDialog({
-        api, base, room, roomTitle: await api.title(room), viewOnly, lasting: kind === 'camera', pages: viewOnly ? ['play', 'embed'] : ['meet', 'play', 'publish', 'embed'],
-      }).open();
+    revoke: async (identity, label) => {
+      const effect = `Every session of the identity “${identity}” in this room ends, and its present tokens stop working here. You can undo that under Revocations.`;
+      const warning = mayBeOwn({ identity }, page.me) ? ` ${OWN_WARNING}` : '';
+      if (await confirmDialog(`Revoke the access of ${label}?`, effect + warning, 'Revoke')) await run(() => revoke(api, { identity, room }));
     },
+    invite: (base, viewOnly = false) => run(async () => {
+      const [{ room: settings }, status] = await Promise.all([api.room(room), loadStatus(api, room)]);
+      const kind = kindOf(settings, status);
+      new InviteDialog({
+        api, base, room, roomTitle: settings.title || room, viewOnly, suggestsViewOnly: kind !== 'meeting', lasting: kind === 'camera',
+        pages: viewOnly ? ['play', 'embed'] : ['meet', 'play', 'publish', 'embed'],
+      }).open();
+    }),
     links: (settings) => dialogs.links.open(settings),
     edit: () => run(async () => dialogs.form.open(await api.room(room))),
-    newKey: () => run(async () => dialogs.ready.open({ task: 'broadcast', room: await api.makePermanent(room), key: (await api.createStreamKey(room)).secret })),
+    newKey: () => run(() => dialogs.key.open(room)),
     addCamera: () => run(() => dialogs.camera.add(room)),
     editCamera: (source) => run(async () => dialogs.camera.edit((await api.room(room)).room, source)),
     wall: () => run(() => dialogs.wall.open()),
@@ -80,8 +88,8 @@ export function roomActions({ api, run, navigate }, dialogs, room) {
     trust: async (kind, remote) => {
       if (await confirmCertificate(remote)) await run(() => api.changeRemote(room, kind, remote.name, { fingerprint: remote.seen_fingerprint }));
     },
-    deleteItem: async (kind, id, label) => {
-      const effect = 'A stream that uses it ends at once. Stored video stays. This cannot be undone.';
+    deleteItem: async (kind, id, label, use = 'A stream that uses it ends at once.') => {
+      const effect = `${use} Stored video stays. This cannot be undone.`;
       if (await confirmDialog(`Delete the ${ITEM_NAMES[kind]} “${label}”?`, effect, 'Delete')) await run(() => api.deleteItem(room, kind, id), `Deleted ${label}.`);
     },
   };

@@ -5,7 +5,7 @@
 /** @import * as API from '../../types/api.js' */
 import { readDVR } from './dvrfields.js';
 import { Problem, asProblem } from '../client/problem.js';
-import { problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
 
 /** @type {API.RoomChange} */
 const STREAM = { wait: true, hls: true };

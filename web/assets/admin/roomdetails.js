@@ -35,7 +35,10 @@ export class RoomDetails {
     this.#inputs.draw(room, publications, sessions, mix);
     this.#inputs.restrict((grant) => missingGrant(grants, grant));
     this.#sessions.update(sessions, (s) => s.id);
-    show(find(this.#element, '.none-there'), sessions.length === 0);
+    const byHLS = (room.audience ?? room.viewers) - room.viewers;
+    show(find(this.#element, '.hls-viewers'), byHLS > 0);
+    setText(find(this.#element, '.hls-viewers .name'), `${count(byHLS, 'viewer')} by HLS`);
+    show(find(this.#element, '.none-there'), sessions.length === 0 && byHLS === 0);
     for (const button of this.#element.querySelectorAll('button')) {
       if (button.matches('.kick')) restrict(button, missingGrant(grants, 'moderate'));
     }
@@ -46,6 +49,7 @@ export class RoomDetails {
     const row = cloneTemplate('session-template');
     row.dataset.session = id;
     onClick(find(row, '.kick'), () => this.#actions.kick(id, sessionLabel(item())));
+    onClick(find(row, '.revoke'), () => this.#actions.revoke(item().identity ?? '', sessionLabel(item())));
     return row;
   }
 }
@@ -56,8 +60,10 @@ const sessionLabel = (s) => s.name || s.identity || (s.role === 'publisher' ? `p
 /** @param {HTMLElement} row @param {API.Session} s */
 function drawSession(row, s) {
   setText(find(row, '.who .name'), sessionLabel(s));
-  setText(find(row, '.identity'), [s.role === 'publisher' ? `publishes ${s.publication || 'main'}` : `watches ${s.publication || 'the program feed'}`, s.claimed && 'unverified', s.name && s.identity].filter(Boolean).join(', '));
+  setText(find(row, '.identity'), [s.role === 'publisher' ? `publishes ${s.publication || 'main'}` : `watches ${s.publication || 'the program feed'}`, s.preview && 'preview', s.claimed && 'unverified', s.name && s.identity && `identity ${s.identity}`].filter(Boolean).join(', '));
   find(row, '.kick').setAttribute('aria-label', `Kick ${sessionLabel(s)}`);
+  show(find(row, '.revoke'), Boolean(s.identity));
+  find(row, '.revoke').setAttribute('aria-label', `Revoke the access of ${sessionLabel(s)}`);
   const tone = s.cause ? 'bad' : { live: 'good', connecting: 'warn' }[s.state] ?? '';
   drawPill(find(row, '.pill.state'), tone, capitalize(s.cause ? s.cause.replaceAll('-', ' ') : s.state));
   setText(find(row, '.what'), statsText(s));

@@ -16,6 +16,7 @@ import { confirmDialog } from '../shared/widgets.js';
 /** @typedef {{room: API.Room, etag: string}} Version a room as it was read */
 
 const form = () => $('room-form', HTMLFormElement);
+const accessField = () => /** @type {RadioNodeList} */ (form().elements.namedItem('access'));
 const guestsField = () => /** @type {RadioNodeList} */ (form().elements.namedItem('guests'));
 
 /** @returns {API.Mix | null} */
@@ -63,10 +64,11 @@ function readForm() {
   };
 }
 
-/** @param {Settings} settings @param {DVRFields} dvr */
-function writeForm(settings, dvr) {
+/** @param {Settings} settings @param {DVRFields} dvr @param {boolean} isProtected the room has a stored password */
+function writeForm(settings, dvr, isProtected) {
+  const hasPassword = settings.password !== null && (isProtected || settings.password !== '');
   $input('room-name').value = settings.name;
-  $input('room-public').checked = settings.public;
+  accessField().value = (settings.public && 'public') || (hasPassword ? 'password' : 'private');
   $input('room-locked').checked = settings.locked;
   $input('room-password').value = settings.password ?? '';
   $input('room-no-password').checked = settings.password === null;
@@ -137,6 +139,7 @@ export class RoomForm {
     $('room-proof').addEventListener('input', () => { this.#proofChosen = true; });
     $('room-dvr').addEventListener('input', () => { $input('room-hls').checked ||= $select('room-dvr').value !== ''; });
     $('room-hls').addEventListener('input', () => this.#dvr.write($input('room-hls').checked ? this.#baseSettings.dvr : null)); // DVR stores HLS
+    $('room-access').addEventListener('input', ({ target }) => this.#followAccess(target));
     form().addEventListener('input', () => this.#draw());
     copyOnClick($('copy-embed'), () => $input('embed-code').value);
     onSubmit(form(), () => {
@@ -155,7 +158,7 @@ export class RoomForm {
     this.#base = draft ? draft.base : version;
     this.#proofChosen = draft?.proofChosen ?? false;
     form().reset();
-    writeForm(draft?.settings ?? this.#baseSettings, this.#dvr);
+    writeForm(draft?.settings ?? this.#baseSettings, this.#dvr, this.#isProtected);
     this.#dvr.estimate(version?.room);
     showFormProblem(form(), '');
     this.#draw();
@@ -171,6 +174,10 @@ export class RoomForm {
     return this.#base ? settingsOf(this.#base.room) : DEFAULTS;
   }
 
+  get #isProtected() {
+    return Boolean(this.#base?.room.protected);
+  }
+
   get #edited() {
     return Object.keys(difference(this.#baseSettings, readForm())).length > 0;
   }
@@ -179,6 +186,20 @@ export class RoomForm {
   get #shorterKeep() {
     const keep = Number($select('room-dvr').value);
     return keep < (this.#baseSettings.dvr?.keep ?? 0) ? keep : null;
+  }
+
+  /** Keeps the password and the choice of who can watch in step, so that a password protects. @param {EventTarget | null} changed */
+  #followAccess(changed) {
+    const password = $input('room-password');
+    const removal = $input('room-no-password');
+    const access = accessField();
+    if (changed === password && password.value) access.value = 'password';
+    else if (changed === removal && access.value !== 'public') access.value = removal.checked ? 'private' : 'password';
+    else if (changed === $('room-by-password')) removal.checked = false;
+    else if (changed === $('room-private')) {
+      removal.checked = this.#isProtected;
+      password.value = '';
+    }
   }
 
   #keepDraft() {
@@ -197,12 +218,23 @@ export class RoomForm {
     if (!room?.protected) $input('room-no-password').checked = false;
     $input('room-password').placeholder = room?.protected ? 'Unchanged' : 'None';
     $input('room-password').disabled = $input('room-no-password').checked;
+    $input('room-password').required = accessField().value === 'password' && !this.#isProtected;
+    showText($('room-access-note'), this.#accessNote());
     for (const part of ['name', 'height', 'sources']) $input(`room-mix-${part}`).disabled = !$select('room-mix').value;
     const keep = this.#shorterKeep;
     const loss = keep ? `erases DVR video older than ${keepText(keep)}` : 'turns DVR off and erases its video';
     showText($('room-dvr-erases'), keep === null ? '' : `Saving ${loss}. You will see how much before you confirm.`);
     show($('room-embed'), Boolean(room));
     if (room) this.#drawEmbed(room);
+  }
+
+  /** Says where the choice of who can watch does not do what it seems to. */
+  #accessNote() {
+    const { password, public: isPublic } = readForm();
+    const hasPassword = password !== null && (this.#isProtected || password !== '');
+    if (isPublic && hasPassword) return 'Anyone can watch without the password. It only lets guests chat or join the meeting.';
+    const isOpen = !isPublic && !hasPassword && this.#page.me?.authentication === false;
+    return isOpen ? 'This node has no authentication, so anyone can watch a room that has no password.' : '';
   }
 
   /** Selects proof by token when the members change, unless the user has chosen. Otherwise each name would be a password. */
@@ -269,8 +301,19 @@ export class RoomForm {
       const { problem } = asProblem(error);
       if (problem === 'room-changed') this.#showConflict(base, await api.room(base.room.name));
       else if (problem === 'room-not-found') this.#showEnded(base);
+      else if (problem === 'unconfirmed') return this.#checkUnconfirmed(base, error);
       else throw error;
     }
+    return null;
+  }
+
+  /** Finds out whether a save without a response has taken effect. @param {Version} base @param {unknown} error @returns {Promise<API.Room | null>} */
+  async #checkUnconfirmed(base, error) {
+    const latest = await this.#page.api.room(base.room.name).catch(() => { throw error; });
+    const wanted = merge(settingsOf(base.room), readForm(), settingsOf(latest.room));
+    if (Object.keys(difference(settingsOf(latest.room), wanted)).length === 0) return latest.room;
+    if (changeLines(base.room, latest.room).length > 0) this.#rebase(latest, wanted, 'The gateway did not confirm the save. The form now has the stored settings, with your changes on top. Check it and save again.');
+    else this.#rebase(latest, wanted, 'The gateway did not confirm the save. Save again.');
     return null;
   }
 
@@ -295,7 +338,7 @@ export class RoomForm {
   #rebase(base, settings, message) {
     this.#base = base;
     this.#proofChosen = true; // a suggestion would replace what the user is about to check
-    writeForm(settings, this.#dvr);
+    writeForm(settings, this.#dvr, this.#isProtected);
     this.#draw();
     showFormProblem(form(), message);
   }

@@ -76,6 +76,7 @@ export class RoomHead {
     ].filter(Boolean).join(' · '));
     setText(child('.lock'), room.locked ? 'Unlock' : 'Lock');
     for (const setting of /** @type {const} */ (['public', 'listed', 'locked'])) show(child(`.pill.${setting}`), Boolean(room[setting]));
+    showText(child('.pill.protected'), room.protected ? `Password${room.public ? ' for guests' : ''}` : '');
     show(child('.watch'), kind !== 'meeting');
     show(child('.join'), kind === 'meeting');
     show(child('.meet'), kind === 'broadcast');

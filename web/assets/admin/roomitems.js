@@ -32,7 +32,7 @@ export class RoomItems {
     this.#destinations = new KeyedList(find(this.#section('destinations'), 'ul'), (_, item) => this.#createRemoteRow('destinations', item), drawRemote);
     this.#keys = new KeyedList(find(this.#section('keys'), 'ul'), (id, item) => {
       const row = cloneTemplate('key-template');
-      onClick(find(row, '.delete-item'), () => actions.deleteItem('keys', id, keyLabel(item())));
+      onClick(find(row, '.delete-item'), () => actions.deleteItem('keys', id, keyLabel(item()), keyUse(item())));
       return row;
     }, drawKey);
     onClick(find(this.#section('sources'), '.add'), actions.addCamera);
@@ -89,6 +89,9 @@ function drawRemote(row, remote) {
 
 /** @param {API.StreamKey} key */
 const keyLabel = (key) => key.name || 'Unnamed key';
+
+/** @param {KeyItem} key */
+const keyUse = ({ inUse, created }) => `This key was created on ${timeText(created)}. ${inUse ? 'It is on air now, and that stream ends at once.' : 'No encoder uses it at the moment.'}`;
 
 /** @param {HTMLElement} row @param {KeyItem} key */
 function drawKey(row, key) {

@@ -8,16 +8,16 @@ import { kindOf, loadStatus } from './roomstatus.js';
 import { drawLiveThumbnail } from './thumbnails.js';
 import { VERDICTS } from './verdicts.js';
 import { showText, unreachableText } from './widgets.js';
-import { $, $input, NAME, createElement, find, parseLocation, setText, show, writeRows } from '../shared/ui.js';
+import { $, $input, createElement, find, parseLocation, setText, show, writeRows } from '../shared/ui.js';
 import { KeyedList } from '../shared/widgets.js';
 
 const STATUS_MS = 5000;
+const IDLE_STATUS_MS = 15000; // for a room without media or a camera
+const MS_PER_ROW = 20; // a longer list is refreshed less often
 const THUMBNAIL_MS = 30000; // each starts ffmpeg on the room's node
 /** The list shows this many rooms at first, and this many more on request. */
 const PAGE_SIZE = 100;
 const MAX_TROUBLED = 10;
-/** @type {API.Listing<API.Room>} */
-const NO_ROOMS = { items: [], more: false, unreachable: [] };
 
 const currentSearch = () => parseLocation('').query.get('search') ?? '';
 
@@ -26,6 +26,7 @@ const currentSearch = () => parseLocation('').query.get('search') ?? '';
  * @property {HTMLElement} element
  * @property {RoomHead} head
  * @property {API.Room} room
+ * @property {number} statusAt when the status was last requested
  * @property {number} nextStatusAt
  * @property {number} nextThumbnailAt
  * @property {import('./roomstatus.js').RoomStatus} [status]
@@ -39,7 +40,7 @@ export class RoomList {
   #shown = PAGE_SIZE;
   /** @type {Map<string, Row>} */
   #rows = new Map();
-  /** @type {KeyedList<API.Room>} */
+  /** @type {KeyedList<{name: string, title: string}>} */
   #troubled = new KeyedList($('troubled-rooms'), (name) => {
     const link = Object.assign(createElement('a'), { href: roomURL(name), dir: 'auto' });
     link.dataset.navigate = '';
@@ -59,20 +60,20 @@ export class RoomList {
     });
   }
 
+  /** The time between two refreshes. */
+  get intervalMs() {
+    return this.#rows.size * MS_PER_ROW;
+  }
+
   async refresh() {
     const search = currentSearch();
     if ($input('search').value.trim() !== search) $input('search').value = search;
-    // Text that no name can contain needs no request. Unlike a name, a part of one may begin with a dot.
-    const possible = search === '' || NAME.test(search.replace(/^\./, '_'));
-    const list = possible ? await this.#page.api.rooms(search, this.#shown) : NO_ROOMS;
+    const { items: rooms, totals, ...list } = await this.#page.api.rooms(this.#shown, { search, totals: 'true' });
     if (search !== currentSearch()) return; // another refresh follows
-    // An older node of the cluster ignores the search.
-    const rooms = list.items.filter((room) => room.name.toLowerCase().includes(search.toLowerCase()));
     this.#drawRooms(rooms.slice(0, this.#shown));
-    drawFigures(rooms, list.more);
-    this.#drawTroubled(rooms);
+    if (totals) this.#drawTotals(totals);
     setText($('rooms-title'), search ? 'Matching rooms' : 'All rooms');
-    const none = search ? `No room has “${search}” in its name.` : 'There are no rooms. Start with a broadcast, a meeting or a camera.';
+    const none = search ? `No room has “${search}” in its name or title.` : 'There are no rooms. Start with a broadcast, a meeting or a camera.';
     showText($('empty'), rooms.length ? '' : none);
     showText($('rooms-unreachable'), unreachableText(list.unreachable, 'rooms and sessions'));
     show($('more-rooms'), list.more || rooms.length > this.#shown);
@@ -110,24 +111,27 @@ export class RoomList {
     const list = $('rooms');
     rooms.forEach((room, i) => {
       const row = this.#rows.get(room.name) ?? this.#addRow(room);
+      if (JSON.stringify(row.room) !== JSON.stringify(room)) row.nextStatusAt = Math.min(row.nextStatusAt, row.statusAt + STATUS_MS);
       row.room = room;
       row.head.draw(room, row.status, row.grants ?? this.#page.me?.grants);
       if (list.children[i] !== row.element) list.insertBefore(row.element, list.children[i] ?? null);
     });
   }
 
-  /** Names the rooms with a problem above the list, which is sorted by name. @param {API.Room[]} rooms */
-  #drawTroubled(rooms) {
-    const troubled = rooms.filter((room) => room.health && VERDICTS[room.health].tone === 'bad');
-    show($('troubled'), troubled.length > 0 && rooms.length > 1);
-    setText($('troubled-count'), troubled.length === 1 ? '1 room has a problem:' : `${troubled.length} rooms have a problem:`);
-    this.#troubled.update(troubled.slice(0, MAX_TROUBLED), (room) => room.name);
+  /** Also names the rooms with a problem above the list, which is sorted by name. @param {API.RoomTotals} totals */
+  #drawTotals({ rooms, live, publications, audience, health }) {
+    writeRows($('room-figures'), [['Rooms', `${rooms}`], ['On air', `${live}`], ['Publications', `${publications}`], ['Viewers', `${audience}`]]);
+    const bad = Object.entries(health).filter(([verdict]) => VERDICTS[/** @type {keyof typeof VERDICTS} */ (verdict)].tone === 'bad').map(([, alike]) => alike);
+    const troubled = bad.reduce((sum, alike) => sum + alike.rooms, 0);
+    show($('troubled'), troubled > 0 && rooms > 1);
+    setText($('troubled-count'), troubled === 1 ? '1 room has a problem:' : `${troubled} rooms have a problem:`);
+    this.#troubled.update(bad.flatMap(({ first }) => first).slice(0, MAX_TROUBLED), (room) => room.name);
   }
 
   /** @param {API.Room} room @returns {Row} */
   #addRow(room) {
     const head = new RoomHead(this.#page, room.name, this.#actionsFor(room.name), 'row');
-    const row = { element: createElement('li', 'admin-room'), head, room, nextStatusAt: 0, nextThumbnailAt: 0 };
+    const row = { element: createElement('li', 'admin-room'), head, room, statusAt: 0, nextStatusAt: 0, nextThumbnailAt: 0 };
     row.element.dataset.room = room.name;
     row.element.append(head.element);
     this.#rows.set(room.name, row);
@@ -141,12 +145,14 @@ export class RoomList {
     const { api } = this.#page;
     for (const [name, row] of this.#rows) {
       if (!isNearScreen(row.element) || performance.now() < row.nextStatusAt) continue;
-      row.nextStatusAt = performance.now() + STATUS_MS;
+      row.statusAt = performance.now();
+      row.nextStatusAt = row.statusAt + STATUS_MS;
       try {
         [row.status, row.grants] = await Promise.all([loadStatus(api, name), api.grants(name)]);
       } catch {
         break; // the next refresh reports a room that has ended, a refused token or a node that is down
       }
+      if (row.status.sessions.length + row.status.sources.length === 0) row.nextStatusAt = row.statusAt + IDLE_STATUS_MS;
       row.head.draw(row.room, row.status, row.grants);
       row.head.recordButton.refresh();
       if (row.status.sources.length > 0) show($('open-wall'), true);
@@ -179,16 +185,4 @@ export class RoomList {
 function isNearScreen(element) {
   const { top, bottom } = element.getBoundingClientRect();
   return !document.hidden && bottom > 0 && top <= 1.5 * innerHeight;
-}
-
-/** @param {API.Room[]} rooms @param {boolean} more whether there are further rooms, which the totals lack */
-function drawFigures(rooms, more) {
-  /** @param {(room: API.Room) => number} of */
-  const sum = (of) => `${rooms.reduce((n, room) => n + of(room), 0)}${more ? '+' : ''}`;
-  writeRows($('room-figures'), [
-    ['Rooms', sum(() => 1)],
-    ['On air', sum((room) => Number(room.live))],
-    ['Publications', sum((room) => room.publications)],
-    ['Viewers', sum((room) => room.audience ?? room.viewers)],
-  ]);
 }

@@ -15,7 +15,7 @@ import { kindOf, loadStatus } from './roomstatus.js';
 import { showText } from './widgets.js';
 import { pageLink } from '../shared/links.js';
 import { cloneTemplate, copyOnClick, find, parseLocation, setText, show } from '../shared/ui.js';
-import { problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
 
 const RECORDINGS_MS = 2000;
 const SHOWN_RECORDINGS = 5;
@@ -56,7 +56,7 @@ export class RoomPage {
       ['.use-browser', pageLink(page.base, 'publish', name)],
     ]) find(this.element, selector, HTMLAnchorElement).href = href;
     for (const row of this.element.querySelectorAll('.copy-field')) copyOnClick(find(row, 'button'), () => find(row, 'input', HTMLInputElement).value);
-    this.#child('.share-invite').addEventListener('click', () => actions.invite(this.#shareBase, this.#kind));
+    this.#child('.share-invite').addEventListener('click', () => actions.invite(this.#shareBase, this.#kind !== 'meeting'));
   }
 
   /** It throws a Problem with the status 404 if the room does not exist. */
@@ -102,7 +102,7 @@ export class RoomPage {
     show(this.#child('.picture'), !isMeeting);
     show(this.#child('.attendance'), isMeeting);
     if (isMeeting) {
-      const names = new Set(sessions.map((s) => s.name || s.identity || 'Guest'));
+      const names = new Set(sessions.filter((s) => !s.preview).map((s) => s.name || s.identity || 'Guest'));
       setText(this.#child('.attendance p'), [...names].join(', ') || 'Nobody is in this meeting.');
       this.#preview.stop();
     } else if (room.live || sources.some((source) => source.on_demand)) {

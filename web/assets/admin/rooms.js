@@ -4,7 +4,9 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { CameraDialog } from './cameradialog.js';
-import { LinksDialog } from './links.js';
+import { EraseDialog } from './erasedialog.js';
+import { KeyDialog } from './keydialog.js';
+import { LinksDialog, admitsAnyone } from './links.js';
 import { ReadyDialog } from './ready.js';
 import { RestreamDialog } from './restreamdialog.js';
 import { roomActions } from './roomactions.js';
@@ -19,7 +21,7 @@ import { asProblem } from '../client/problem.js';
 import { $, NAME, parseLocation, show } from '../shared/ui.js';
 import { onClick } from '../shared/widgets.js';
 
-/** @typedef {{form: RoomForm, links: LinksDialog, ready: ReadyDialog, camera: CameraDialog, restream: RestreamDialog, wall: WallDialog}} Dialogs */
+/** @typedef {{form: RoomForm, links: LinksDialog, ready: ReadyDialog, camera: CameraDialog, restream: RestreamDialog, wall: WallDialog, erase: EraseDialog, key: KeyDialog}} Dialogs */
 
 const currentRoom = () => parseLocation('').query.get('room') ?? '';
 
@@ -44,6 +46,8 @@ export class RoomsView {
       camera: new CameraDialog(page, visit),
       restream: new RestreamDialog(page, visit),
       wall: new WallDialog(page),
+      erase: new EraseDialog(page),
+      key: new KeyDialog(page, (setup) => this.#dialogs.ready.open(setup)),
     };
     this.#list = new RoomList(page, (room) => this.#actionsFor(room));
     const tasks = new TaskDialog(page, (setup) => this.#dialogs.ready.open(setup));
@@ -57,6 +61,11 @@ export class RoomsView {
   /** The title of the room on display, if there is one. */
   get title() {
     return this.#roomPage?.title;
+  }
+
+  /** The time between two refreshes. */
+  get intervalMs() {
+    return currentRoom() || document.querySelector('dialog[open]') ? 0 : this.#list.intervalMs;
   }
 
   async refresh() {
@@ -104,8 +113,10 @@ export class RoomsView {
   }
 
   /** @param {API.Room} room @param {boolean} created */
-  async #reportSaved({ name }, created) {
-    notify('good', `${created ? 'Created' : 'Saved'} ${name}.`);
+  async #reportSaved(room, created) {
+    const { name } = room;
+    const limited = room.protected ? 'Viewers need the password, an invite or a token.' : 'Viewers need an invite or a token.';
+    notify('good', `${created ? 'Created' : 'Saved'} ${name}. ${admitsAnyone(room, this.#page.me) ? 'Anyone can watch.' : limited}`);
     await this.#page.refresh();
     if (!currentRoom()) await this.#list.reveal(name);
   }

@@ -45,7 +45,7 @@ export class WallDialog {
 
   async open() {
     const { api } = this.#page;
-    const rooms = await mapRooms((await api.rooms('', MAX_ROOMS)).items, async (room) => {
+    const rooms = await mapRooms((await api.rooms(MAX_ROOMS)).items, async (room) => {
       const names = (await api.remotes(room.name, 'sources')).map((source) => source.name);
       // A guest cannot list sources, so the link names them.
       const entries = names.join() === 'main' ? [room.name] : names.map((name) => `${room.name}/${name}`);

@@ -4,7 +4,8 @@
  */
 import { asProblem } from '../client/problem.js';
 import { $, createElement, find, setText, show } from '../shared/ui.js';
-import { confirmDialog, problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
+import { confirmDialog } from '../shared/widgets.js';
 
 const NOTICE_MS = 6000;
 const TIME_FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
@@ -44,7 +45,7 @@ export async function confirmHarmless(title, detail, confirmLabel) {
 
 let noticeTimer = 0;
 
-/** Reports the result of an action. A failure stays until it is dismissed. @param {'good' | 'bad'} tone @param {string} text */
+/** Reports the result of an action. A failure or a warning stays until it is dismissed. @param {'good' | 'warn' | 'bad'} tone @param {string} text */
 export function notify(tone, text) {
   clearTimeout(noticeTimer);
   $('notice').dataset.tone = tone;
@@ -70,7 +71,7 @@ export function showFormProblem(form, message, field = '') {
 function showRefusal(form, error) {
   const { problem, detail } = asProblem(error);
   const field = problem === 'field-invalid' ? detail.split(' ')[0] : ''; // the detail begins with the field's name
-  if (problem === 'room-exists') showFormProblem(form, 'A room of this name already exists. Choose another name.', 'name');
+  if (problem === 'room-exists') showFormProblem(form, problemText(error), 'name');
   else if (detail.startsWith('secret is needed again')) showFormProblem(form, 'Enter the password or key again: the stored one is not sent to another server.', field);
   else showFormProblem(form, form.elements.namedItem(field) ? `Check the marked field: ${detail}` : problemText(error), field);
   if (problem === 'address-not-allowed') markCode(find(form, '.form-problem'));

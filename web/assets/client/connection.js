@@ -6,7 +6,7 @@
 import { Backoff } from './backoff.js';
 import { reconnectURL, listen } from './sessionevents.js';
 import { createPeerConnection } from './peerconnection.js';
-import { Problem, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
+import { KICKED, Problem, isTransient, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
 import { mediaAddresses } from './sdp.js';
 import { openSession } from './session.js';
 import { currentToken } from './token.js';
@@ -93,8 +93,8 @@ export function note(facts, state, detail = '') {
 export function classifyProblem(facts, problem, notice) {
   const { status } = problem;
   note(facts, 'problem', `${status} ${problem.problem}`);
-  const transient = [0, 408, 409, 429].includes(status) || status >= 500;
-  return { refused: !transient, waiting: status === 409, notice, problem };
+  const waiting = status === 409;
+  return { refused: !waiting && !isTransient(problem), waiting, notice, problem };
 }
 
 /** Connection fires "state" events with a Change as detail. */
@@ -238,7 +238,8 @@ export class Connection extends EventTarget {
       const { refused, waiting, notice, problem } = this.review(outcome, takeovers);
       if (refused) {
         this.#running = false; // first, because a listener may call start()
-        this.#setState('refused', { notice, problem });
+        const wasKicked = problem?.problem === 'token-revoked' && this.cause === 'kicked';
+        this.#setState('refused', { notice: wasKicked ? KICKED : notice, problem });
         return;
       }
       if (stable) lost.reset();

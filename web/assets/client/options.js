@@ -40,3 +40,6 @@ export function endpoint(base, protocol, room, publication) {
   const url = `${base}${protocol}/${encodeURIComponent(room)}`;
   return publication ? `${url}/${encodeURIComponent(publication)}` : url;
 }
+
+/** Returns the URL of a room's HLS playlist. @param {string} base @param {string} room */
+export const indexURL = (base, room) => `${base}hls/${encodeURIComponent(room)}/index.m3u8`;

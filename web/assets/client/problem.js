@@ -3,6 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
+import { REFUSALS } from './refusals.js';
 
 /** Problem is an error response from the gateway, or a failure to get any response (status 0). */
 export class Problem extends Error {
@@ -36,6 +37,9 @@ export const encryptedRoom = () => new Problem({ status: 400, name: 'room-encryp
 
 /** Returns a caught value as a Problem; other errors count as no response. @param {unknown} error */
 export const asProblem = (error) => (error instanceof Problem ? error : new Problem({ status: 0 }));
+
+/** Reports whether the same request may succeed later. @param {Problem} problem */
+export const isTransient = ({ status }) => [0, 408, 429].includes(status) || status >= 500;
 
 /**
  * @param {string | null} value Retry-After: seconds or an HTTP date (RFC 9110 section 10.2.3)
@@ -89,58 +93,51 @@ export async function problemOf(response) {
  * @property {boolean} [askToken] show a token field with it
  */
 
-/** @type {Notice} */
-export const OFFLINE = { title: 'This stream is offline.', detail: 'Playback starts automatically when it goes live.', next: '' };
+/** @param {string} type @param {string} [gatewayDetail] @param {string} [retry] the advice where waiting helps @returns {Notice} */
+function refusal(type, gatewayDetail = '', retry = '') {
+  const [title, detail, next = retry] = REFUSALS[type];
+  return { title, detail: detail ?? gatewayDetail, next };
+}
+
+export const OFFLINE = refusal('not-live');
 
 /** For a stream without sound that sends no new picture. It may be healthy, so players keep the picture visible. @type {Notice} */
 export const STILL = { title: 'The picture is not changing.', detail: 'The publisher has stopped, or shows a still screen.', next: '' };
 
-/** @type {Notice} */
-export const BAD_INVITE = { title: 'This invite is not valid.', detail: 'It has expired or was revoked, or the link is incomplete.', next: 'Ask for a new link.' };
+export const BAD_INVITE = refusal('join-refused');
+
+/** For the refusal that follows a kick, which revokes the session's token. @type {Notice} */
+export const KICKED = {
+  title: 'A moderator removed you.',
+  detail: 'Your session was ended, and its token no longer works.',
+  next: 'To come back, enter the password, open your invite link again, or ask the moderator.',
+  askToken: true,
+};
+
+/** The refusals that another token or a password may overcome, besides those with the status 401. */
+const CREDENTIAL_TYPES = ['join-refused', 'identity-reserved', 'room-not-found'];
 
 /**
  * @param {Problem} problem
- * @param {'watch' | 'publish'} [verb] what the user tried to do
+ * @param {'watch' | 'publish' | 'join'} [verb] what the user tried to do
+ * @param {string} [retry] the advice where waiting helps
  * @returns {Notice}
  */
-export function noticeFor(problem, verb = 'watch') {
-  const notice = byName(problem) ?? byStatus(problem, verb);
-  // The gateway's detail is written for developers and operators, so it is only a fallback.
-  return { ...notice, detail: notice.detail || problem.detail };
-}
-
-/** @param {Problem} problem @returns {Notice | undefined} */
-function byName({ problem, detail }) {
-  switch (problem) {
-    case 'not-live':
-      return OFFLINE;
-    case 'hls-off':
-      return { title: 'This room is not available as HLS.', detail: 'Its settings do not allow that.', next: 'Ask its administrator to turn on HLS, or remove “mode=hls” from the link.' };
-    case 'hls-unavailable':
-      return {
-        title: 'This stream cannot be played here.',
-        detail: 'The publisher is sending it in a format that this player cannot receive.',
-        next: 'Playback starts automatically when that changes.',
-      };
-    case 'room-encrypted':
-      return {
-        title: 'This room is end-to-end encrypted.',
-        detail: 'Only the participants of its call can see and hear it.',
-        next: 'Ask a participant for the link to the call, which has the key.',
-      };
-    case 'join-refused': // the player and the publisher report a failed join only for an invite
-      return { ...BAD_INVITE, askToken: true };
-    case 'token-revoked':
-      return { title: 'Your access was revoked.', detail: 'The invite, token or password is no longer valid.', next: 'Ask for a new one.', askToken: true };
-    case 'token-unavailable': // from the client itself
-      return { title: 'This page could not get a token.', detail: '', next: 'This page retries automatically.' };
-    case 'room-locked':
-      return { title: 'The room is locked.', detail: 'It does not accept new participants.', next: 'Ask a moderator to unlock it.' };
-    case 'sdp-no-common-codec':
-      return noticeForCodec(detail);
-    default:
-      return undefined;
+export function noticeFor(problem, verb = 'watch', retry = 'This page retries automatically.') {
+  const { problem: type, status, detail } = problem;
+  if (type === 'sdp-no-common-codec' && verb === 'watch') {
+    const notice = noticeForCodec(detail);
+    return { ...notice, detail: notice.detail || detail };
   }
+  if (type === 'token-unavailable') return { title: 'This page could not get a token.', detail, next: retry }; // from the client itself
+  if (type === 'not-live') return OFFLINE;
+  if (Object.hasOwn(REFUSALS, type)) {
+    const asksToken = (status === 401 && type !== 'ticket-refused') || CREDENTIAL_TYPES.includes(type);
+    return { ...refusal(type, detail, retry), ...(asksToken && { askToken: true }) };
+  }
+  const notice = byStatus(problem, verb, retry);
+  // The gateway's detail is written for developers and operators, so it is only a fallback.
+  return { ...notice, detail: notice.detail || detail };
 }
 
 /** This advice names no codec, because the browser may lack any of them. */
@@ -165,19 +162,22 @@ export function noticeForCodec(gatewayDetail, decoders = RTCRtpReceiver.getCapab
   };
 }
 
-/** @param {Problem} problem @param {string} verb @returns {Notice} */
-function byStatus({ status, title }, verb) {
+/**
+ * Explains the types whose text depends on the verb, and the errors of proxies and other servers.
+ * @param {Problem} problem @param {string} verb @param {string} retry @returns {Notice}
+ */
+function byStatus({ status, title }, verb, retry) {
   if (status === 0) {
     return {
       title: 'The gateway does not respond.',
       detail: 'The network is down, or the gateway is restarting.',
-      next: 'This page retries automatically.',
+      next: retry,
     };
   }
   if (status === 401) {
     return {
       title: `An invite, a token or a password is needed to ${verb} here.`,
-      detail: 'This room is private or does not exist, or the token or password is not valid.',
+      detail: 'This room is private, or it does not exist.',
       next: 'Open your invite link, or enter the token or the password that you were given.',
       askToken: true,
     };
@@ -185,7 +185,7 @@ function byStatus({ status, title }, verb) {
   if (status === 403) {
     return {
       title: `This token does not allow you to ${verb} here.`,
-      detail: '', // the gateway's detail names the missing grant
+      detail: 'It is for another room, or lacks the grant.',
       next: 'Enter another token, or ask for one for this room.',
       askToken: true,
     };
@@ -200,16 +200,16 @@ function byStatus({ status, title }, verb) {
   }
   if (status === 409) return { title: title || 'The room cannot accept this now.', detail: '', next: 'Try again in a moment.' };
   if (status === 422) return { title: title || 'The gateway refused the offer.', detail: '', next: 'Try another browser.' };
-  if (status === 429) return { title: 'Too many attempts.', detail: '', next: 'This page retries automatically.' };
+  if (status === 429) return { title: 'Too many attempts.', detail: '', next: retry };
   if (status === 503) {
     return {
       title: 'There is no capacity at the moment.',
       detail: 'The room is full, or the gateway is full or shutting down.',
-      next: 'This page retries automatically.',
+      next: retry,
     };
   }
   if (status >= 500) {
-    return { title: title || 'The gateway has a problem.', detail: `It responded with status ${status}.`, next: 'This page retries automatically.' };
+    return { title: title || 'The gateway has a problem.', detail: `It responded with status ${status}.`, next: retry };
   }
   return { title: title || 'The gateway refused.', detail: `It responded with status ${status}.`, next: 'Reload the page to try again.' };
 }

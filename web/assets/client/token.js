@@ -24,8 +24,11 @@ export function trackToken(holder) {
 /** @param {string} token @returns {string} its latest renewal, or else the token itself */
 export const currentToken = (token) => holders.get(token)?.token ?? token;
 
-/** @param {string} token @returns {Record<string, string>} */
-export const bearer = (token) => (token ? { Authorization: `Bearer ${token}` } : {});
+/**
+ * Replaces what a header cannot hold. The gateway then refuses the token, whereas fetch would fail as if it were down.
+ * @param {string} token @returns {Record<string, string>}
+ */
+export const bearer = (token) => (token ? { Authorization: `Bearer ${token.replace(/[^ -~]/gu, '?')}` } : {});
 
 /**
  * Calls fetch with the token or its latest renewal. A 401 or 403 is returned only if it concerns the current token.

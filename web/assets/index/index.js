@@ -75,7 +75,7 @@ let me = null;
 async function loadRooms() {
   if (refused) return;
   try {
-    const live = (await operator.rooms('', MAX_ROOMS)).items.filter((room) => room.live);
+    const { items: live } = await operator.rooms(MAX_ROOMS, { live: 'true' });
     roomList.update(live, (room) => room.name);
     show($('empty'), live.length === 0);
   } catch (error) {

@@ -5,10 +5,10 @@
 /** @import { Notice } from '../client/problem.js' */
 import { NOUN } from './notices.js';
 import { Room } from '../client/room/index.js';
-import { announce, writeNotice } from './status.js';
+import { announce } from './status.js';
 import { asProblem } from '../client/problem.js';
 import { keyInLink } from '../shared/links.js';
-import { $, setText, show } from '../shared/ui.js';
+import { $, setText, show, writeNotice } from '../shared/ui.js';
 
 const MISMATCH_MS = 3000; // how long the notice outlasts the last dropped frame
 

@@ -3,11 +3,11 @@
  * @module
  */
 import { NOUN, noticeForJoin, noticeForWaiting } from './notices.js';
-import { setStatus, writeNotice } from './status.js';
+import { setStatus } from './status.js';
 import { TabValue } from '../shared/credentials.js';
 import { Room, identityFor, identityOf } from '../client/room/index.js';
 import { BAD_INVITE, Problem, asProblem } from '../client/problem.js';
-import { $, $button, $input, NAME, setText, show } from '../shared/ui.js';
+import { $, $button, $input, NAME, setText, show, writeNotice } from '../shared/ui.js';
 
 /** Entry joins the room with what the user entered, and shows refusals. */
 export class Entry {
@@ -65,19 +65,15 @@ export class Entry {
   }
 
   async join() {
-    if (!$input('name').value.trim()) {
-      $input('name').reportValidity();
-      return;
-    }
-    const { choice } = this.#lobby;
-    this.#meeting.name = choice.name;
+    if (!$input('name').reportValidity()) return;
+    this.#meeting.name = this.#lobby.name;
     this.#lobby.saveName();
     this.#meeting.credentials.token = $input('token').value;
     showRefusal(null);
     $button('join').disabled = true;
     setText($('join'), 'Joining');
     const password = $input('password').value;
-    this.#identity.value ||= identityFor(choice.name);
+    this.#identity.value ||= identityFor(this.#lobby.name);
     const { base, room, name, token, credentials: { invite } } = this.#meeting;
     let waited = false;
     try {
@@ -104,7 +100,7 @@ export class Entry {
   /** @param {unknown} error @param {string} password that was tried */
   showError(error, password) {
     const { credentials } = this.#meeting;
-    const problem = error instanceof Problem ? error : new Problem({ status: 400, title: 'Joining failed.', detail: String(error) });
+    const problem = error instanceof Problem ? error : new Problem({ status: 400, title: 'Joining failed.', detail: error instanceof Error ? error.message : '' });
     let notice = noticeForJoin(problem, password !== '', credentials.invite !== '');
     if (problem.problem === 'join-refused') {
       if (this.#hadBadInvite && !password) notice = { ...notice, title: BAD_INVITE.title, detail: BAD_INVITE.detail };

@@ -4,7 +4,7 @@
  * the gateway's time, so the order does not depend on the clocks of devices.
  * @module
  */
-import { drawButton } from './sender.js';
+import { drawButton } from './switches.js';
 import { dismiss, toast } from './toasts.js';
 import { $ } from '../shared/ui.js';
 

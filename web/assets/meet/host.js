@@ -23,9 +23,9 @@ export class Host {
     this.#meeting = meeting;
     const { api } = meeting;
     meeting.on('start', () => { this.grants = []; });
-    meeting.onCall('statechange', async (_, call) => { // also after a reconnect, in case the request has failed
+    meeting.onCall('statechange', async (_, call) => {
       if (call.state !== 'connected') return;
-      const me = meeting.credentials.invite || this.grants.length > 0 ? null : await api.me(meeting.room);
+      const me = meeting.credentials.invite || this.grants.length > 0 ? null : await api.awaitMe(meeting.room);
       if (!me || meeting.call !== call) return;
       this.grants = me.grants;
       this.authenticated = me.authentication;

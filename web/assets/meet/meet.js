@@ -19,7 +19,8 @@ import { NOTICES, NOUN } from './notices.js';
 import { Recorder } from './recorder.js';
 import { RoomRecordings } from './roomrecordings.js';
 import { Sender } from './sender.js';
-import { setPhase, setStatus, showWarning, writeNotice } from './status.js';
+import { setPhase, setStatus, showWarning } from './status.js';
+import { OWN_DEVICES } from './switches.js';
 import { SELF, peopleOf, viewsOf } from './view.js';
 import { Dialer } from './dialer/dialer.js';
 import { offerHand } from './hands.js';
@@ -28,18 +29,20 @@ import { Lobby } from './lobby.js';
 import { Meeting } from './meeting.js';
 import { Panel } from './panel.js';
 import { PeopleList } from './peoplelist.js';
+import { asProblem, isTransient } from '../client/problem.js';
 import { received } from '../client/stats.js';
+import { drawPreview } from '../shared/deviceview.js';
 import { Tiles } from './tiles/tiles.js';
-import { $, $input, setText, setTitle, show } from '../shared/ui.js';
+import { $, $input, setText, setTitle, show, writeNotice } from '../shared/ui.js';
 import { WaitingList } from './waitinglist.js';
 import { WatchDialog } from './watch.js';
 
 /** @typedef {import('../../types/sluice.js').Room} Room */
 
 const meeting = new Meeting();
-const { query, media } = meeting;
+const { query, devices } = meeting;
 const encryption = new CallEncryption(meeting);
-const lobby = new Lobby(media, query, ({ speaker }) => meeting.call?.setOutputDevice(speaker));
+const lobby = new Lobby(devices, query, (speaker) => meeting.call?.setOutputDevice(speaker));
 const entry = new Entry(meeting, lobby, encryption, startCall);
 const sender = new Sender(meeting);
 const tiles = new Tiles(meeting);
@@ -71,6 +74,10 @@ async function openLobby() {
     await setViewOnly(grants.includes('subscribe') && !grants.includes('publish'));
     return true;
   } catch (error) {
+    if (isTransient(asProblem(error))) { // joining asks again
+      if (document.body.dataset.phase === 'lobby') await setViewOnly(false);
+      return true;
+    }
     document.body.dataset.role = 'unknown';
     entry.showError(error, '');
     return false;
@@ -83,11 +90,12 @@ async function setViewOnly(only) {
   if (document.body.dataset.role === role) return;
   document.body.dataset.role = role;
   meeting.viewOnly = only;
-  if (!only && meeting.call) media.microphone = media.camera = false; // the user has not seen a preview
-  if (!only) return lobby.open();
-  media.close();
-  meeting.call?.unpublish('camera');
-  return sender.stopSharing();
+  if (only) {
+    devices.close();
+    return;
+  }
+  if (meeting.call) for (const name of OWN_DEVICES) devices.setPaused(name, true); // the user has not seen a preview
+  await devices.open(...OWN_DEVICES);
 }
 
 /** @param {Room} call has just joined */
@@ -109,7 +117,7 @@ function startCall(call) {
   call.addEventListener('change', applyGrants);
   applyGrants();
   sender.publish();
-  call.setOutputDevice(lobby.choice.speaker);
+  call.setOutputDevice(lobby.speaker);
   $(meeting.viewOnly ? 'open-chat' : 'switch-microphone').focus({ preventScroll: true });
 }
 
@@ -118,7 +126,7 @@ function showEnd(notice) {
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
   $('devices-home').append($('devices'));
   tiles.draw([]);
-  media.close();
+  devices.close();
   delete document.body.dataset.role;
   showWarning(null);
   writeNotice('over', notice);
@@ -134,15 +142,10 @@ function showEnd(notice) {
 function draw(call) {
   const { name, viewOnly } = meeting;
   /** @type {import('./view.js').LocalState} */
-  const me = { name, viewOnly, sharing: sender.screen !== null, microphone: sender.microphone, videoOn: sender.camera };
+  const me = { name, viewOnly, sharing: devices.isOn('screen'), microphone: devices.isOn('microphone'), videoOn: devices.isOn('camera') };
   const views = viewsOf(call, me);
-  for (const [which, stream] of /** @type {const} */ ([['camera', media.stream], ['screen', sender.screen]])) {
-    if (viewOnly || !stream) continue;
-    const video = tiles.video(SELF[which]);
-    video.muted = true;
-    const source = stream?.getTracks().length ? stream : null; // see lobby.js
-    if (video.srcObject !== source) video.srcObject = source;
-  }
+  if (!viewOnly) drawPreview(tiles.video(SELF.camera), devices.camera.track);
+  if (me.sharing) drawPreview(tiles.video(SELF.screen), devices.screen.track);
   tiles.draw(views);
   if (panel.open === 'people') peopleList.draw(call.participants, peopleOf(call, me, views), call.info.unlisted);
   const count = call.participants.length + call.info.unlisted;

@@ -6,7 +6,9 @@
 import { AdminAPI } from '../shared/adminapi.js';
 import { Credentials } from '../shared/credentials.js';
 import { InfoReader } from '../client/player/info.js';
-import { Media } from './media.js';
+import { NONE } from '../shared/capture.js';
+import { Devices } from '../shared/devices.js';
+import { loadChoice } from './choice.js';
 import { $, parseLocation, setText, setTitle } from '../shared/ui.js';
 
 /** @typedef {Notice & {problem?: string}} Ending why a call has ended, with the name of the room's error */
@@ -20,6 +22,8 @@ import { $, parseLocation, setText, setTitle } from '../shared/ui.js';
 
 /** Meeting is the page's room, credentials, devices and current call. A feature of the page takes it and listens to it. */
 export class Meeting extends EventTarget {
+  /** @type {InfoReader | null} */
+  #info = null;
   /** @type {Room | null} */
   call = null;
   /** Whether the call has been connected, so that its participants are known. */
@@ -41,8 +45,15 @@ export class Meeting extends EventTarget {
     this.title = room;
     this.query = query;
     this.size = { width: this.number('width', 640), height: this.number('height', 360), fps: this.number('fps', 24) };
-    this.media = new Media(this.size);
-    this.credentials = new Credentials(this.dialing ? 'call' : `meet:${room}`);
+    const scope = this.dialing ? 'call' : `meet:${room}`;
+    const saved = loadChoice();
+    const screenSize = query.has('width') ? this.size : { width: 2560, height: 1440 };
+    this.devices = new Devices({
+      camera: { ...this.size, id: query.get('video') === 'none' ? NONE : saved.camera },
+      microphone: { id: query.get('audio') === '0' ? NONE : saved.microphone },
+      screen: { ...screenSize, id: '', fps: Math.min(this.size.fps, 15), withSound: true },
+    }, scope);
+    this.credentials = new Credentials(scope);
     /** Calls the API with the user's own token. */
     this.api = new AdminAPI(base, () => this.token);
   }
@@ -54,7 +65,10 @@ export class Meeting extends EventTarget {
 
   /** Shows the room's title in place of its name, if it has one, and learns whether its past is stored. @param {string} token may subscribe */
   async loadInfo(token) {
-    const info = this.dialing ? null : await new InfoReader(this.base, this.room).read(token);
+    if (this.dialing) return;
+    this.#info ??= new InfoReader(this.base, this.room);
+    this.#info.expire();
+    const info = await this.#info.read(token);
     if (!info) return;
     this.stored = info.dvr === true; // an older node omits it
     this.title = info.title || this.room;

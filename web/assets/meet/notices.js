@@ -23,7 +23,6 @@ export const NOTICES = {
   },
   sendOnly: { title: 'You cannot see or hear the others.', detail: 'That requires the “subscribe” grant.', next: '' },
   wrong: { title: 'You cannot join this room.', detail: 'The password is wrong, or you do not have access to the room.', next: 'Check the password and try again.' },
-  limited: { title: 'Too many attempts.', detail: '', next: 'Wait a minute, then try again.' },
 };
 
 /**
@@ -48,10 +47,8 @@ export function noticeForJoin(problem, sentPassword, sentInvite = false) {
   if (problem.problem === 'identity-reserved') return { ...NOTICES.reserved, askPassword: false };
   if (problem.problem === 'join-refused' && sentInvite) return { ...BAD_INVITE, askPassword: false };
   if (problem.problem === 'room-locked') return { ...NOTICES.locked, askPassword: false };
-  if (problem.status === 401 || problem.status === 403) return { ...(sentPassword ? NOTICES.wrong : NOTICES.password), askPassword: true };
-  if (problem.status === 429) return { ...NOTICES.limited, askPassword: sentPassword };
-  const notice = problem.status === 400 || problem.status === 422
-    ? { title: problem.title || 'The gateway refused.', detail: problem.detail, next: 'Check your name and try again.' }
-    : { ...noticeFor(problem), next: 'Try again.' };
-  return { ...notice, askToken: false, askPassword: false };
+  const lacksAccess = [401, 403].includes(problem.status) && ['join-refused', 'unauthorized', ''].includes(problem.problem);
+  if (lacksAccess) return { ...(sentPassword ? NOTICES.wrong : NOTICES.password), askPassword: true };
+  const notice = noticeFor(problem, 'join', problem.status === 429 ? 'Wait a minute, then try again.' : 'Try again.');
+  return { ...notice, askToken: false, askPassword: Boolean(notice.askToken) || (sentPassword && problem.status === 429) };
 }

@@ -6,7 +6,7 @@
 import { TabValue } from '../shared/credentials.js';
 import { pageLink } from '../shared/links.js';
 import { Problem } from '../client/problem.js';
-import { localFileURL } from '../shared/recordingformat.js';
+import { localFileURL, readyText } from '../shared/recordingformat.js';
 import { RecordingLinks } from '../shared/recordinglinks.js';
 import { NOUN } from './notices.js';
 import { attempt, dismiss, toast, toastButton } from './toasts.js';
@@ -43,6 +43,7 @@ export class Recorder {
     }));
     $('record-start').addEventListener('click', () => attempt(() => this.#start($('record-share-field').hidden ? undefined : $input('record-share').checked)));
     meeting.on('draw', ({ info }) => {
+      if (info.recordings.some((id) => !running.includes(id))) dismiss('recording'); // it was about an earlier one
       running = info.recordings;
       show($('record'), host.can('record') && !info.e2ee);
       setText(find($('record'), '.label'), running.length ? 'Stop recording' : 'Record');
@@ -53,6 +54,8 @@ export class Recorder {
       else if (type === 'recording.failed') toast('recording', 'The recording has failed.', { stays: true });
       else if (NEWS[type] && data.share === true) this.#offerShared(NEWS[type], data.recording);
     });
+    // A node that stops ends its recording after the last event.
+    meeting.onCall('statechange', (_, { state }) => { if (state === 'reconnecting' && host.can('record')) for (const id of running) this.#follow(id); });
     meeting.onCall('message', ({ detail }) => this.#offerPosted(detail));
     meeting.on('end', () => this.#postButton?.remove());
     // The end of the call stops the recording, and no more events arrive.
@@ -75,7 +78,7 @@ export class Recorder {
     } catch (error) {
       if (!(error instanceof Problem && error.problem === 'transcoder-unavailable')) throw error;
       await api.startRecording(room, '', share);
-      toast('recording', 'This node cannot compose a video, so each participant is recorded as a separate file.');
+      toast('composing', 'This node cannot compose a video, so each participant is recorded as a separate file.');
     }
   }
 
@@ -116,17 +119,19 @@ export class Recorder {
   /** @param {API.Recording} recording @param {string} room @returns {boolean} whether this was its last notice */
   #report(recording, room) {
     const { state, error, composite, share } = recording;
+    const isEarlier = Boolean(this.#meeting.call?.info.recordings.some((id) => id !== recording.id));
+    const name = isEarlier ? 'previous recording' : 'recording';
     if (state === 'failed') {
-      toast('recording', `The recording has failed. ${error ?? ''}`, { actions: [this.#pageLink(room)] });
+      toast('recording', `The ${name} has failed. ${error ?? ''}`, { actions: [this.#pageLink(room)] });
     } else if (state === 'finishing' || composite?.state === 'queued' || composite?.state === 'composing') {
       const progress = composite?.state === 'composing' ? `: ${Math.round(100 * composite.progress)} %` : '.';
-      toast('recording', `Preparing the recording${progress}`, { quiet: true });
+      toast('recording', `Preparing the ${name}${progress}`, { quiet: true });
       return false;
     } else if (share && this.#meeting.dialing) {
       dismiss('recording'); // the phone gets a notice of its own
     } else {
-      const text = composite && !composite.url ? 'The video could not be composed. The separate files are ready.' : 'The recording is ready.';
-      this.#offerReady(text, recording, room);
+      const note = composite && !composite.url ? ' The video could not be composed, so it has separate files.' : '';
+      this.#offerReady(readyText(recording, isEarlier) + note, recording, room);
     }
     return true;
   }

@@ -3,7 +3,7 @@
  * @module
  */
 import { NOUN } from './notices.js';
-import { $, setText, show } from '../shared/ui.js';
+import { $, setText, show, writeNotice } from '../shared/ui.js';
 
 const ANNOUNCE_MS = 1200; // batches announcements, e.g. of several joins
 
@@ -26,11 +26,6 @@ export function setPhase(phase) {
 export function setStatus(text, tone) {
   setText($('state'), text);
   $('pill').dataset.tone = tone;
-}
-
-/** @param {string} prefix of the elements' ids @param {Partial<import('../client/problem.js').Notice> | null} notice */
-export function writeNotice(prefix, notice) {
-  for (const part of /** @type {const} */ (['title', 'detail', 'next'])) setText($(`${prefix}-${part}`), notice?.[part] ?? '');
 }
 
 /** Queues sentences for screen readers. @param {string[]} sentences */

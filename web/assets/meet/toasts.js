@@ -4,7 +4,8 @@
  */
 import { announce } from './status.js';
 import { $, cloneTemplate, createElement, find, setText } from '../shared/ui.js';
-import { onClick, problemText } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
+import { onClick } from '../shared/widgets.js';
 
 const SHOWN_MS = 8000;
 

@@ -5,6 +5,7 @@
 /** @import * as API from '../../types/api.js' */
 import { Backoff } from '../client/backoff.js';
 import { asProblem } from '../client/problem.js';
+import { problemText } from '../shared/refusals.js';
 import { attempt, dismiss, toast } from './toasts.js';
 import { $, cloneTemplate, createElement, find, setText, show } from '../shared/ui.js';
 import { KeyedList, onClick } from '../shared/widgets.js';
@@ -61,7 +62,7 @@ export class WaitingList {
         const problem = asProblem(error);
         if (this.#loop === loop && [401, 403].includes(problem.status)) {
           this.#draw([]);
-          toast('failure', `You can no longer see who is waiting. ${problem.title}`, { stays: true });
+          toast('failure', `You can no longer see who is waiting. ${problemText(problem)}`, { stays: true });
           return;
         }
         await new Promise((resolve) => { setTimeout(resolve, backoff.next(problem.retryAfterMs)); });

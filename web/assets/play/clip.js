@@ -76,18 +76,18 @@ export class ClipPanel {
     return this.#player.spans.filter(({ from, to }) => to.getTime() > this.#range.from && from.getTime() < this.#range.to);
   }
 
-  /** @returns {Range} the entered range without its ends that are not stored. An open span may still reach its end. */
+  /** @returns {Range} the entered range without its ends that are not stored. */
   get #stored() {
     const { from, to } = this.#range;
     const spans = this.#spans;
     const last = spans.at(-1);
     if (!last) return this.#range;
-    return { from: Math.max(from, spans[0].from.getTime()), to: last.open ? to : Math.min(to, last.to.getTime()) };
+    return { from: Math.max(from, spans[0].from.getTime()), to: Math.min(to, last.to.getTime()) };
   }
 
   /** Proposes the clip that is playing, or else what the viewer has just seen. */
   #open() {
-    const { clip } = this.#player.diagnostics.past;
+    const { clip } = this.#player.diagnostics;
     const position = this.#position;
     const { spans } = this.#player;
     const span = spans.findLast(({ from }) => from.getTime() <= position) ?? spans[0];

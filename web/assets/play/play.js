@@ -21,14 +21,16 @@
 import { Access } from '../shared/access.js';
 import { Credentials } from '../shared/credentials.js';
 import { served } from '../client/options.js';
-import { Player } from '../client/player.js';
+import { loadHLS } from '../client/player/hlsparts.js';
+import { Player } from '../client/player/index.js';
 import { LATENCIES } from '../client/player/latency.js';
+import { persist } from '../client/request.js';
 import { PublicationChoice } from './choice.js';
 import { Controls } from './controls.js';
 import { serveParent } from './remote.js';
 import { ResumingPlayer } from './resumingplayer.js';
 import { PlayerStats, hlsFigures } from './stats.js';
-import { PlayerStatus } from './status.js';
+import { PlayerStatus, showLinkFault } from './status.js';
 import { $, $input, find, parseLocation, setText, setTitle, show } from '../shared/ui.js';
 
 const PRIVATE = { title: 'This stream is not available.', detail: 'It is private, it does not exist, or the link has expired.' };
@@ -57,9 +59,11 @@ const getToken = async () => {
   return token;
 };
 served.hlsjs = find(document, 'meta[name=hlsjs]', HTMLMetaElement).content;
+const range = linkedRange();
+if (mode === 'hls' || range.from) await loadHLS();
 const player = new (embedded ? Player : ResumingPlayer)({
   server: base, room, token: getToken, video, publication, mode, latency, region: query.get('region') ?? '', fit: query.get('fit') !== '0', autoplay: query.get('autoplay') !== '0',
-  ...linkedRange(),
+  ...range,
 });
 const { diagnostics } = player;
 let connected = false;
@@ -68,8 +72,15 @@ const stats = new PlayerStats(diagnostics);
 const status = new PlayerStatus(player);
 new Controls(player, video);
 const choice = new PublicationChoice(publication, status, mode === 'hls');
-// Loaded on demand, so that it does not delay the first frame. The player works without it.
-const playerRoom = embedded ? null : import('./room.js').then(({ PlayerRoom }) => new PlayerRoom(base, room, choice), () => null);
+// The rest is loaded once the gateway has responded, so that it does not delay the first frame.
+const later = new Promise((resolve) => {
+  player.addEventListener('statechange', () => { if (diagnostics.state !== 'connecting') resolve(undefined); });
+  if (player.state === 'paused') resolve(undefined);
+}).then(() => {
+  loadHLS(); // after an upgrade, the gateway no longer has this page's files
+  return persist(() => import('./later.js'));
+});
+const playerRoom = embedded ? null : later.then(({ PlayerRoom }) => new PlayerRoom(base, room, choice, player));
 
 /** Returns the valid times in the link, and reports the others. @returns {{from?: Date, to?: Date}} */
 function linkedRange() {
@@ -82,24 +93,17 @@ function linkedRange() {
   return { from };
 }
 
-/** Shows a message until the viewer next clicks or types. @param {string} text */
-function showLinkFault(text) {
-  show($('link-fault'), true);
-  setText($('link-fault'), text);
-  for (const type of ['click', 'keydown']) document.addEventListener(type, () => show($('link-fault'), false), { once: true });
-}
-
 function onTimeline() {
   if (!hasTimeline && (player.spans.length > 0 || player.behind)) {
     hasTimeline = true;
-    import('./timeline.js').then(({ Timeline }) => {
-      new Timeline(player, embedded);
+    later.then(({ Timeline }) => {
+      new Timeline(player, embedded, range.from);
       status.enableReplay();
-    }, () => {}); // the player works without it
+    });
   }
   drawMode();
   const address = new URL(location.href);
-  if (diagnostics.past.clip || !address.searchParams.has('from')) return;
+  if (diagnostics.clip || !address.searchParams.has('from')) return;
   for (const name of ['from', 'to']) address.searchParams.delete(name); // the viewer has left that range
   history.replaceState(history.state, '', address);
 }
@@ -122,7 +126,7 @@ function onState() {
   const refusal = (notice?.askToken ? firstRejection : notice) ?? {};
   firstRejection = undefined;
   status.showRefusal(embedded && notice?.askToken ? PRIVATE : refusal);
-  if (notice?.askToken) playerRoom?.then((inRoom) => inRoom?.leave());
+  if (notice?.askToken) playerRoom?.then((inRoom) => inRoom.leave());
 }
 
 /**
@@ -186,22 +190,25 @@ player.addEventListener('infochange', () => {
   const { audience } = player.info;
   drawTitle();
   drawMode();
-  if (audience > 0) playerRoom?.then((inRoom) => inRoom?.setViewers(audience));
+  if (audience > 0) playerRoom?.then((inRoom) => inRoom.setViewers(audience));
 });
 choice.addEventListener('change', onChoice);
 $('low-latency').addEventListener('click', onChoice);
 access.addEventListener('renewed', (event) => {
   token = /** @type {CustomEvent<string>} */ (event).detail;
   player.setToken(getToken);
-  playerRoom?.then((inRoom) => inRoom?.enter(token, false));
+  playerRoom?.then((inRoom) => inRoom.enter(token, false));
 });
-$('captions').addEventListener('click', () => { player.captions = !player.captions; });
+$('captions').addEventListener('click', async () => {
+  await loadHLS();
+  player.captions = !player.captions;
+});
 $('again').addEventListener('click', () => player.play());
-$('token-form').addEventListener('submit', async (event) => {
+$('token-form').addEventListener('submit', (event) => {
   event.preventDefault();
-  const input = $input('token').value;
+  access.useInput($input('token').value);
   $input('token').value = '';
-  if (await access.useInput(input) && player.state !== 'paused') player.play();
+  if (player.state !== 'paused') player.play();
 });
 
 drawTitle();

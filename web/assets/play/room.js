@@ -3,15 +3,13 @@
  * @module
  */
 import { AdminAPI } from '../shared/adminapi.js';
-import { postMessage } from '../client/room/messages.js';
+import { persist, request } from '../client/request.js';
 import { canInvite } from '../shared/invites.js';
 import { ChatPanel } from '../shared/chatpanel.js';
 import { ShareDialog } from './share.js';
 import { RoomEvents, isMultiplexed } from '../client/roomevents.js';
 import { emptyRoom, reduce } from '../client/room/roster.js';
-import { fetchWithToken } from '../client/token.js';
 
-const TIMEOUT_MS = 8000;
 // Event streams are limited per address and per room. With more viewers than this, a page reads the events only once
 // its user has opened the chat.
 const SMALL_AUDIENCE = 50;
@@ -35,14 +33,14 @@ export class PlayerRoom {
   #chatOpened = false;
   #following = false;
 
-  /** @param {string} base @param {string} room @param {import('./choice.js').PublicationChoice} choice */
-  constructor(base, room, choice) {
+  /** @param {string} base @param {string} room @param {import('./choice.js').PublicationChoice} choice @param {import('../client/player.js').Player} player */
+  constructor(base, room, choice, player) {
     this.#url = `${base}v1/rooms/${encodeURIComponent(room)}`;
     this.#name = room;
     this.#choice = choice;
     this.#api = new AdminAPI(base, () => this.#token);
-    this.#share = new ShareDialog({ api: this.#api, base, room, publication: () => choice.selected });
-    this.#chat = new ChatPanel((message) => postMessage(`${this.#url}/messages`, this.#token, message), () => {
+    this.#share = new ShareDialog({ api: this.#api, base, room, publication: () => choice.selected, player });
+    this.#chat = new ChatPanel((body) => request(`${this.#url}/messages`, this.#token, { method: 'POST', body }), () => {
       this.#chatOpened = true;
       this.#follow();
     });
@@ -67,11 +65,11 @@ export class PlayerRoom {
     this.#follow();
     if (token === this.#checked) return;
     this.#checked = token;
-    const [status, me] = await Promise.all([this.#probe(), token ? this.#api.me(this.#name) : null]);
+    const [allowed, me] = await Promise.all([this.#mayReadEvents(), token ? this.#api.awaitMe(this.#name) : null]);
     if (token !== this.#checked) return;
-    this.#allowed = status === 200;
+    this.#allowed = allowed;
     if (!this.#allowed) this.leave();
-    this.#checked = status === 0 || status >= 500 ? null : token;
+    this.#checked = token;
     this.#share.setAccess(token !== '', Boolean(me?.authentication && canInvite(me.grants)));
     if (this.#allowed) this.#chat.enable(Boolean(me?.name));
     this.#follow();
@@ -104,11 +102,8 @@ export class PlayerRoom {
     this.#share.setAccess(true, false);
   }
 
-  /** @returns {Promise<number>} the status with which the gateway would open the events, or 0 without a response */
-  #probe() {
-    return fetchWithToken(`${this.#url}/events`, this.#token, {
-      method: 'HEAD', signal: AbortSignal.timeout(TIMEOUT_MS), cache: 'no-store', credentials: 'omit',
-    }).then((response) => response.status, () => 0);
+  #mayReadEvents() {
+    return persist(() => request(`${this.#url}/events`, this.#token, { method: 'HEAD' })).then(() => true, () => false);
   }
 
   /** Keeps the events open while they are both allowed and wanted. */

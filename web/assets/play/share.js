@@ -4,7 +4,8 @@
  */
 import { InviteDialog } from '../shared/invites.js';
 import { embedCode, pageLink } from '../shared/links.js';
-import { $, $input, copyOnClick, parseLocation, show } from '../shared/ui.js';
+import { timeText } from './times.js';
+import { $, $input, copyOnClick, parseLocation, setText, show } from '../shared/ui.js';
 
 /** ShareDialog opens from the Share button. */
 export class ShareDialog {
@@ -14,15 +15,26 @@ export class ShareDialog {
    * @param {string} options.base
    * @param {string} options.room
    * @param {() => string} options.publication returns the selected publication, or '' for the program
+   * @param {import('../client/player.js').Player} options.player
    */
-  constructor({ api, base, room, publication }) {
+  constructor({ api, base, room, publication, player }) {
     const dialog = $('share-dialog', HTMLDialogElement);
     const [link, code] = [$input('share-link'), $input('share-code')];
-    $('open-share').addEventListener('click', () => {
+    let moment = new Date();
+    const drawLinks = () => {
+      const from = $input('share-moment').checked ? moment.toISOString() : '';
       // An audience that is meant for a CDN must not pass on links that open sessions.
-      const options = { publication: publication(), mode: parseLocation('').query.get('mode') === 'hls' ? 'hls' : '' };
+      const options = { publication: publication(), mode: parseLocation('').query.get('mode') === 'hls' ? 'hls' : '', from };
       link.value = pageLink(base, 'play', room, options);
       code.value = embedCode(pageLink(base, 'embed', room, options));
+    };
+    $('share-moment').addEventListener('change', drawLinks);
+    $('open-share').addEventListener('click', () => {
+      moment = player.position;
+      $input('share-moment').checked = player.behind;
+      show($('share-moment-field'), player.behind);
+      setText($('share-moment-text'), `Start at ${timeText(moment.getTime())}`);
+      drawLinks();
       show($('share-with'), typeof navigator.share === 'function');
       dialog.showModal();
       $('copy-link').focus(); // an autofocus attribute would log an error in a frame

@@ -104,6 +104,13 @@ export class PlayerStatus {
   }
 }
 
+/** Shows a message about the page's link until the viewer next clicks or types. @param {string} text */
+export function showLinkFault(text) {
+  show($('link-fault'), true);
+  setText($('link-fault'), text);
+  for (const type of ['click', 'keydown']) document.addEventListener(type, () => show($('link-fault'), false), { once: true });
+}
+
 /** Copies the current frame, because browsers may blank a video whose tracks have ended. */
 function keepFrame() {
   const video = $('video', HTMLVideoElement);

@@ -8,12 +8,14 @@ import { ClipPanel } from './clip.js';
 import { loadLibrary } from '../client/player/hlslibrary.js';
 import { clockText } from '../shared/recordingformat.js';
 import { SeekBar } from './seekbar.js';
+import { showLinkFault } from './status.js';
 import { fieldValues, startOfDay, timeOfFields, timeText } from './times.js';
 import { $, $input, $select, setText, show } from '../shared/ui.js';
 
 const DRAW_MS = 250;
 const RECENT_MS = 12 * 3600000; // what the bar shows, unless the position is on an earlier day
 const NEAR_LIVE_MS = 30000; // from there on, fast playback runs out of video
+const LATE_START_MS = 5000; // a link's video may begin this much later without a word
 const SHOW_GAP_MS = 600000; // a longer gap separates two shows
 
 /** The default rate applies when the element loads the next playlist. @param {number} rate */
@@ -32,10 +34,13 @@ export class Timeline {
   #clip;
   /** @type {number | null} the start of the day that the bar shows, or null for the latest hours */
   #day = null;
+  /** @type {number | undefined} the start in the page's link, until it has been compared with what is stored */
+  #linkedStart;
 
-  /** @param {import('../client/player.js').Player} player @param {boolean} embedded an embedded player offers no clips */
-  constructor(player, embedded) {
+  /** @param {import('../client/player.js').Player} player @param {boolean} embedded an embedded player offers no clips @param {Date} [linkedStart] */
+  constructor(player, embedded, linkedStart) {
     this.#player = player;
+    this.#linkedStart = linkedStart?.getTime();
     this.#clip = embedded ? null : new ClipPanel(player);
     $('go-live').addEventListener('click', () => player.goLive());
     $('replay').addEventListener('click', () => this.#replay());
@@ -53,10 +58,12 @@ export class Timeline {
     return this.#player.spans.map(({ from, to }) => ({ from: from.getTime(), to: to.getTime() }));
   }
 
-  /** @returns {Range | null} the range of the page's link, while that is playing */
+  /** @returns {Range | null} the stored part of the range in the page's link, while that is playing */
   get #linkedClip() {
-    const { clip } = this.#player.diagnostics.past;
-    return clip && clip.to < Infinity ? clip : null;
+    const { clip } = this.#player.diagnostics;
+    if (!clip || clip.to === Infinity) return null;
+    const inside = this.#spans.filter(({ from, to }) => to > clip.from && from < clip.to);
+    return { from: Math.max(clip.from, inside[0]?.from ?? 0), to: Math.min(clip.to, inside.at(-1)?.to ?? Infinity) };
   }
 
   /** Returns what the bar shows: the stored part of the latest hours, or of the position's day. @param {Range[]} spans not empty */
@@ -126,6 +133,18 @@ export class Timeline {
     return timeText(position.getTime()) + (delay < RECENT_MS ? ` · −${clockText(delay)}` : '');
   }
 
+  /** @param {Range[]} spans */
+  #checkLinkedStart(spans) {
+    const wanted = this.#linkedStart;
+    this.#linkedStart = undefined;
+    if (wanted === undefined) return;
+    const next = spans.find(({ to }) => to > wanted);
+    const playsLater = next && next.from < (this.#linkedClip?.to ?? Infinity);
+    if (!next || next.from - wanted > LATE_START_MS) {
+      showLinkFault(`No video is stored for ${timeText(wanted)}.${playsLater ? ` Playback starts at ${timeText(next.from)}.` : ''}`);
+    }
+  }
+
   #draw() {
     const { behind, position, state } = this.#player;
     const spans = this.#spans;
@@ -141,6 +160,7 @@ export class Timeline {
     setText($('go-live-text'), behind && this.#player.spans.at(-1)?.open === false ? 'End replay' : 'Live');
     if (spans.length === 0 || state === 'failed') this.#clip?.close(); // it would cover the form for a token
     if (spans.length === 0) return;
+    this.#checkLinkedStart(spans);
     const text = this.#positionText();
     setText($('position'), text);
     const range = this.#linkedClip ?? this.#range(spans);

@@ -5,12 +5,13 @@
 import { AdminAPI } from '../shared/adminapi.js';
 import { pageLink } from '../shared/links.js';
 import { InfoReader } from '../client/player/info.js';
-import { asProblem } from '../client/problem.js';
-import { postMessage } from '../client/room/messages.js';
+import { request } from '../client/request.js';
 import { emptyRoom, reduce } from '../client/room/roster.js';
 import { RoomEvents, isMultiplexed } from '../client/roomevents.js';
 import { ChatPanel } from '../shared/chatpanel.js';
 import { TabValue } from '../shared/credentials.js';
+import { readyText } from '../shared/recordingformat.js';
+import { problemText } from '../shared/refusals.js';
 import { $, setText, show } from '../shared/ui.js';
 import { onClick } from '../shared/widgets.js';
 
@@ -18,7 +19,6 @@ import { onClick } from '../shared/widgets.js';
 const NEWS = {
   'recording.started': '',
   'recording.stopped': 'Preparing the recording.',
-  'recording.ready': 'The recording is ready.',
   'recording.failed': 'The recording has failed.',
 };
 
@@ -42,7 +42,7 @@ export class PublisherRoom {
     this.#name = room;
     this.#api = new AdminAPI(base, () => this.#token);
     this.#info = new InfoReader(base, room);
-    this.#chat = new ChatPanel((message) => postMessage(`${url}/messages`, this.#token, message), () => {}, 'Publisher');
+    this.#chat = new ChatPanel((body) => request(`${url}/messages`, this.#token, { method: 'POST', body }), () => {}, 'Publisher');
     this.#events = new RoomEvents(`${url}/events?transient=true`, () => this.#token, { socket: !isMultiplexed() });
     this.#events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
     this.#events.addEventListener('refused', () => this.#leave());
@@ -56,7 +56,7 @@ export class PublisherRoom {
   async enter(token) {
     if (this.#entered && token === this.#token) return;
     [this.#token, this.#entered] = [token, true];
-    const me = await this.#api.me(this.#name);
+    const me = await this.#api.awaitMe(this.#name);
     if (token !== this.#token) return;
     this.#me = me;
     this.#events.stop();
@@ -85,8 +85,15 @@ export class PublisherRoom {
     if (event.type === 'snapshot' || 'audience' in event.data) this.audience = /** @type {{audience?: number}} */ (event.data).audience ?? 0;
     if (event.type === 'snapshot') this.#chat.enable(Boolean(this.#me?.name), !before.known);
     if (this.#room.messages !== before.messages) this.#chat.update(this.#room, !before.known);
-    if (event.type in NEWS && this.#mayRecord()) report(NEWS[event.type]);
+    if (event.type.startsWith('recording.') && this.#mayRecord()) this.#reportRecording(event);
     this.#draw();
+  }
+
+  /** @param {import('../client/room/roster.js').RoomEvent} event */
+  #reportRecording({ type, data }) {
+    const isEarlier = type !== 'recording.started' && this.#room.recordings.length > 0;
+    if (type === 'recording.ready') report(readyText(/** @type {{cause?: string}} */ (data), isEarlier));
+    else if (type in NEWS) report(isEarlier ? NEWS[type].replace(' recording', ' previous recording') : NEWS[type]);
   }
 
   #mayRecord() {
@@ -108,8 +115,7 @@ export class PublisherRoom {
       if (recordings.length > 0) await Promise.all(recordings.map(({ recording }) => this.#api.stopRecording(recording)));
       else await this.#api.startRecording(this.#name);
     } catch (error) {
-      const { title, detail } = asProblem(error);
-      report(`The recording did not ${recordings.length > 0 ? 'stop' : 'start'}. ${detail || title || 'The gateway does not respond.'}`);
+      report(problemText(error));
     }
   }
 }

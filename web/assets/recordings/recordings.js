@@ -14,7 +14,8 @@ import { RecordingView } from './view.js';
 import { bytesText, clockText, summaryOf, hasFiles, isComposing, isRunning, manifestOf, startText, stateOf, completenessText } from '../shared/recordingformat.js';
 import { drawThumbnail } from '../shared/thumbnail.js';
 import { $, $input, $select, find, createElement, parseLocation, setText, setTitle, show, cloneTemplate } from '../shared/ui.js';
-import { KeyedList, drawPill, onClick, problemText, confirmDialog } from '../shared/widgets.js';
+import { problemText } from '../shared/refusals.js';
+import { KeyedList, drawPill, onClick, confirmDialog } from '../shared/widgets.js';
 
 const REFRESH_MS = 2000;
 const RUNNING_REFRESH_MS = 1000; // its length is shown in seconds, and the progress of composing

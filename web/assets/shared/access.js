@@ -4,9 +4,15 @@
  */
 import { TabValue } from './credentials.js';
 import { keyInLink } from './links.js';
-import { encryptedRoom } from '../client/problem.js';
+import { Problem, asProblem, encryptedRoom } from '../client/problem.js';
+import { request } from '../client/request.js';
 import { Membership } from '../client/room/membership.js';
-import { guestIdentity, tokenFor } from './password.js';
+
+/** Matches a JWT (RFC 7519 section 3), which is assumed not to be a password. */
+const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/;
+
+/** Returns a random identity for a guest who gives no name. */
+const guestIdentity = () => `guest-${crypto.getRandomValues(new Uint32Array(1))[0]}`;
 
 /**
  * Access provides the bearer token for a page. It exchanges an invite for a room token and renews it, firing "renewed"
@@ -16,10 +22,13 @@ export class Access extends EventTarget {
   #base;
   #room;
   #credentials;
-  #fallbacks;
-  #token;
-  #invite;
-  #inputCount = 0;
+  #allFallbacks;
+  /** @type {string[]} those that are left */
+  #fallbacks = [];
+  #token = '';
+  #invite = '';
+  /** What the user has typed, until the gateway has said whether it is the room's password. */
+  #input = '';
   /** @type {Membership | null} */
   #membership = null;
 
@@ -33,21 +42,35 @@ export class Access extends EventTarget {
     this.#base = base;
     this.#room = room;
     this.#credentials = credentials;
-    this.#fallbacks = [...new Set(fallbacks)];
-    this.#invite = credentials.invite;
-    this.#token = this.#invite ? '' : credentials.token || (this.#fallbacks.shift() ?? '');
+    this.#allFallbacks = fallbacks;
+    this.restart();
   }
 
   /**
    * @returns {Promise<string>} the current token, or '' if there is none
-   * @throws {import('../client/problem.js').Problem} when joining with the invite fails, or the link has an encryption key
+   * @throws {import('../client/problem.js').Problem} when joining with the invite or the password fails, or the link has an encryption key
    */
   async token() {
     if (keyInLink() !== null) throw encryptedRoom(); // the user expects encryption, which these pages lack
+    while (this.#input) await this.#tryAsPassword(this.#input);
     if (!this.#invite) return this.#token;
     this.#membership ??= await this.#join();
     if (!this.#invite) this.#leave(); // a token has replaced it meanwhile
     return this.#membership?.token ?? this.#token;
+  }
+
+  /** Exchanges the input for a room token. If it is not the password, it may be a key, which the next request shows. @param {string} input */
+  async #tryAsPassword(input) {
+    let token = input;
+    try {
+      const url = `${this.#base}v1/rooms/${encodeURIComponent(this.#room)}/join`;
+      const response = await request(url, '', { method: 'POST', body: { identity: guestIdentity(), password: input } });
+      if (response.status === 202) throw new Problem({ status: 403, name: 'not-admitted' });
+      ({ token } = await response.json());
+    } catch (error) {
+      if (input === this.#input && !['join-refused', 'field-invalid'].includes(asProblem(error).problem)) throw error;
+    }
+    if (input === this.#input) this.useToken(token);
   }
 
   async #join() {
@@ -75,7 +98,7 @@ export class Access extends EventTarget {
    * @returns {boolean} whether there is another credential to try
    */
   next(problem) {
-    if (!problem || ![401, 403].includes(problem.status) || problem.problem === 'room-locked') return false;
+    if (!problem || ![401, 403].includes(problem.status) || problem.problem === 'room-locked' || this.#input) return false;
     const joined = this.#membership !== null;
     this.#leave();
     if (joined && problem.problem === 'token-expired') return true; // the device slept through the renewal
@@ -86,22 +109,24 @@ export class Access extends EventTarget {
     return true;
   }
 
-  /**
-   * Replaces all credentials with the user's input.
-   * @param {string} input a token or the room's password
-   * @returns {Promise<boolean>} false if a later call superseded this one
-   */
-  async useInput(input) {
-    const inputNumber = ++this.#inputCount;
-    const token = await tokenFor(this.#base, this.#room, input);
-    if (inputNumber !== this.#inputCount) return false;
-    this.useToken(token);
-    return true;
+  /** Replaces all credentials with the user's input, which the next token() tries. @param {string} input a token or the room's password */
+  useInput(input) {
+    if (!input || JWT.test(input.trim())) this.useToken(input);
+    else this.#input = input;
+  }
+
+  /** Makes the next token() start again with the first credential, because the room's settings may have changed. */
+  restart() {
+    this.#leave();
+    this.#fallbacks = [...new Set(this.#allFallbacks)];
+    this.#invite = this.#credentials.invite;
+    this.#token = this.#invite ? '' : this.#credentials.token || (this.#fallbacks.shift() ?? '');
   }
 
   /** Replaces all credentials with a token. An empty one keeps the invite. @param {string} token */
   useToken(token) {
     this.#leave();
+    this.#input = '';
     this.#credentials.token = token;
     this.#token = this.#credentials.token;
     this.#invite = this.#credentials.invite;

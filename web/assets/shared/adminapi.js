@@ -3,10 +3,9 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { Problem, problemOf } from '../client/problem.js';
-import { fetchWithToken } from '../client/token.js';
+import { Problem, asProblem } from '../client/problem.js';
+import { persist, request } from '../client/request.js';
 
-const TIMEOUT_MS = 8000;
 /** A summary waits for its turn, and for the slowest node. */
 const SUMMARY_OPTIONS = { timeoutMs: 30000 };
 /** List calls stop fetching pages after this many items. */
@@ -29,12 +28,18 @@ export class AdminAPI {
    * Returns the caller's grants in a room or, without a room, the grants that it has in at least one.
    * @param {string} [room] @returns {Promise<API.Me | null>} null if the token is rejected, or the node is down or too old
    */
-  async me(room) {
-    try {
-      return await this.send('GET', room ? `v1/me?room=${encodeURIComponent(room)}` : 'v1/me');
-    } catch {
-      return null;
-    }
+  me(room) {
+    return this.#me(room).catch(() => null);
+  }
+
+  /** Like me, but waits until the node responds. @param {string} [room] @returns {Promise<API.Me | null>} */
+  awaitMe(room) {
+    return persist(() => this.#me(room)).catch(() => null);
+  }
+
+  /** @param {string} [room] @returns {Promise<API.Me>} */
+  #me(room) {
+    return this.send('GET', room ? `v1/me?room=${encodeURIComponent(room)}` : 'v1/me');
   }
 
   /** @param {string} room @returns {Promise<API.Invite[]>} */
@@ -53,11 +58,11 @@ export class AdminAPI {
   }
 
   /**
-   * @param {string} search part of the name, or '' for all rooms @param {number} wanted fetch at least this many
-   * @returns {Promise<API.Listing<API.Room>>} sorted by name
+   * @param {number} wanted fetch this many @param {{search?: string, live?: string, totals?: string}} [query]
+   * @returns {Promise<API.Listing<API.Room> & {totals?: API.RoomTotals}>} sorted by name
    */
-  rooms(search, wanted) {
-    return this.pages(`v1/rooms?limit=${MAX_ITEMS}&search=${encodeURIComponent(search)}`, wanted);
+  rooms(wanted, query) {
+    return this.pages(`v1/rooms?${new URLSearchParams({ ...query, limit: String(Math.min(wanted, MAX_ITEMS)) })}`, wanted);
   }
 
   /** @param {string} name @returns {Promise<{room: API.Room, etag: string}>} */
@@ -215,22 +220,12 @@ export class AdminAPI {
   }
 
   /** @param {string} method @param {string} path @param {object} [body] @param {RequestOptions} [options] */
-  async #request(method, path, body, { headers, timeoutMs = TIMEOUT_MS } = {}) {
-    /** @type {Response} */
-    let response;
+  async #request(method, path, body, { headers, timeoutMs } = {}) {
     try {
-      response = await fetchWithToken(new URL(path, this.#base), this.#token(), {
-        method,
-        headers: { Accept: 'application/json', ...(body ? { 'Content-Type': 'application/json' } : {}), ...headers },
-        body: body ? JSON.stringify(body) : undefined,
-        credentials: 'omit',
-        signal: AbortSignal.timeout(timeoutMs),
-      });
-    } catch {
-      throw new Problem({ status: 0, title: 'The gateway does not respond.' });
+      return await request(new URL(path, this.#base), this.#token(), { method, body, headers: { Accept: 'application/json', ...headers }, timeoutMs });
+    } catch (error) {
+      throw method !== 'GET' && asProblem(error).status === 0 ? new Problem({ status: 0, name: 'unconfirmed' }) : error;
     }
-    if (!response.ok) throw await problemOf(response);
-    return response;
   }
 }
 

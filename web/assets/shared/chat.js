@@ -3,12 +3,9 @@
  * @module
  */
 /** @import { Message } from '../client/room/roster.js' */
-import { asProblem } from '../client/problem.js';
 import { authorOf } from '../client/room/roster.js';
+import { problemText } from './refusals.js';
 import { $, $input, createElement, find, setText, show } from './ui.js';
-
-/** @type {Record<number, string>} */
-const REASONS = { 422: 'the message is too long.', 429: 'too many messages at once.' };
 
 /** @typedef {Omit<import('../../types/sluice.js').ChatMessage, 'history'>} Row */
 
@@ -33,12 +30,12 @@ export class Chat {
     if (!text || button.ariaDisabled) return;
     button.ariaDisabled = 'true'; // the disabled attribute would drop the focus
     show($('write-problem'), false);
+    $input('text').value = ''; // the user may type on
     try {
       await this.#sendChat(text);
-      $input('text').value = '';
     } catch (error) {
-      const { status, title } = asProblem(error);
-      setText($('write-problem'), `Not sent: ${REASONS[status] ?? (title || 'the gateway does not respond.')}`);
+      $input('text').value = [text, $input('text').value].filter(Boolean).join(' ');
+      setText($('write-problem'), `Not sent: ${problemText(error)}`);
       show($('write-problem'), true);
     } finally {
       button.ariaDisabled = null;

@@ -6,7 +6,8 @@
 import { asProblem } from '../client/problem.js';
 import { embedCode, pageLink } from './links.js';
 import { copyOnClick, createElement, setText, show } from './ui.js';
-import { onClick, problemText } from './widgets.js';
+import { problemText } from './refusals.js';
+import { onClick } from './widgets.js';
 
 const HOUR_MS = 3600000;
 const HOURS = { '1 hour': 1, '1 day': 24, '7 days': 168, '30 days': 720, '1 year': 8760 };
@@ -30,6 +31,7 @@ export const canInvite = (grants) => grants.includes('admin') || (grants.include
  * @property {(keyof typeof PAGES)[]} pages to show links for
  * @property {boolean} [isMeeting] guests should publish if the room allows it
  * @property {boolean} [viewOnly] create only invites that cannot publish
+ * @property {boolean} [suggestsViewOnly] the user may change that
  * @property {boolean} [lasting] suggest the longest validity
  * @property {string} [publication] the publication that the links refer to
  */
@@ -160,7 +162,7 @@ export class InviteDialog extends SecretDialog {
   /** @param {Options} options */
   constructor(options) {
     const { api, room, lasting, viewOnly: fixed = false } = options;
-    const viewOnly = Object.assign(createElement('input'), { type: 'checkbox', checked: fixed, disabled: fixed });
+    const viewOnly = Object.assign(createElement('input'), { type: 'checkbox', checked: fixed || Boolean(options.suggestsViewOnly), disabled: fixed });
     const check = createElement('label', 'check', 'View only');
     check.prepend(viewOnly);
     const remedy = createElement('p', 'guests-remedy small', 'This invite is view only, because the room’s guests or your own token cannot publish. '

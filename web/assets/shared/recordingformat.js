@@ -34,6 +34,7 @@ const FAULTS = {
 const CAUSES = {
   disk: 'It ended because the disk was nearly full, or failed.',
   'node-stopped': 'It ended because the node stopped.',
+  'node-lost': 'It ended because the node failed.',
 };
 
 /** @param {...unknown} parts */
@@ -103,6 +104,9 @@ export function playableParts(r) {
 
 /** @param {API.Recording} r */
 export const summaryOf = (r) => joinParts(clockText(r.duration_ms), bytesText(r.bytes), r.parts.length > 1 && count(r.parts.length, 'part'), r.auto && 'automatic', compositeText(r));
+
+/** Says that a recording can be played, and why it ended if nobody asked for that. @param {{cause?: string}} r @param {boolean} isEarlier another is running */
+export const readyText = ({ cause = '' }, isEarlier) => `The ${isEarlier ? 'previous ' : ''}recording is ready. ${CAUSES[cause] ?? ''}`.trim();
 
 /** @param {API.Recording} r @returns {string} the problems that affect the whole recording */
 export function remarksOf(r) {

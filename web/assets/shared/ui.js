@@ -142,3 +142,8 @@ export function writeRows(list, rows) {
     setText(/** @type {HTMLElement} */ (row.children[1]), value);
   });
 }
+
+/** @param {string} prefix of the IDs of the three elements @param {Partial<import('../client/problem.js').Notice> | null} [notice] */
+export function writeNotice(prefix, notice) {
+  for (const part of /** @type {const} */ (['title', 'detail', 'next'])) setText($(`${prefix}-${part}`), notice?.[part] ?? '');
+}

@@ -2,7 +2,6 @@
  * Widgets for the pages that poll and redraw lists from the control API.
  * @module
  */
-import { Problem } from '../client/problem.js';
 import { $, find, setText } from './ui.js';
 
 /** @param {number} n @param {string} word */
@@ -15,11 +14,19 @@ export function drawPill(pill, tone, text) {
 }
 
 /**
+ * Ignores the second click of a double-click, which would hit whatever the first one has put in its place.
+ * @param {HTMLElement} button @param {() => unknown} action
+ */
+export function onSingleClick(button, action) {
+  button.addEventListener('click', (event) => { if (event.detail <= 1) action(); });
+}
+
+/**
  * Runs an action on click, ignoring further clicks until it finishes.
  * @param {HTMLElement} button @param {() => Promise<void>} action
  */
 export function onClick(button, action) {
-  button.addEventListener('click', async () => {
+  onSingleClick(button, async () => {
     if (button.ariaDisabled === 'true') return;
     button.ariaDisabled = 'true'; // the disabled attribute would drop the focus
     try {
@@ -89,6 +96,3 @@ export function confirmDialog(title, detail, confirmLabel) {
     dialog.addEventListener('close', () => resolve(dialog.returnValue === 'yes'), { once: true });
   });
 }
-
-/** @param {unknown} error */
-export const problemText = (error) => (error instanceof Problem && [error.title, error.detail].filter(Boolean).join(' ')) || 'The action failed.';

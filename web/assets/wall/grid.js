@@ -37,6 +37,11 @@ export class Grid extends EventTarget {
     return new Set([...this.#tiles.values()].filter((tile) => tile.active).map((tile) => tile.room));
   }
 
+  /** Restarts the players that were refused although their rooms allow playing. */
+  retryFailed() {
+    for (const tile of this.#tiles.values()) tile.retry();
+  }
+
   /** Adds and removes tiles. The others keep their places and their sessions. @param {Map<string, Camera>} cameras by ROOM/NAME */
   update(cameras) {
     for (const [key, tile] of this.#tiles) {

@@ -19,7 +19,10 @@ export class WallRoom extends EventTarget {
   #api;
   #path;
   #candidate = ''; // the token of the requests, which the room may yet refuse
-  #reading = false;
+  /** @type {Promise<void>} reads run one after the other */
+  #reads = Promise.resolve();
+  #queued = 0;
+  #retriedAt = 0;
   #hasDVR = false;
   /** @type {string[] | undefined} */
   #grants;
@@ -29,7 +32,7 @@ export class WallRoom extends EventTarget {
   token = null;
   /** @type {Problem | null} why there is no token */
   problem = null;
-  /** Whether the room has refused every credential. It is then not asked again, because the node limits failed requests. */
+  /** Whether the room has refused every credential. It is then asked only by retry(), because the node limits failed requests. */
   refused = false;
   /** @type {Set<string>} A name stays, so that a camera that is idle or has failed keeps its tile. */
   publications = new Set();
@@ -50,10 +53,19 @@ export class WallRoom extends EventTarget {
 
   /** Reads the room again. A failure of the network or the node leaves the tiles playing. */
   async refresh() {
-    if (this.#reading || this.refused) return;
-    this.#reading = true;
+    if (this.#queued === 0 && !this.refused) await this.#read();
+  }
+
+  async #read() {
+    this.#queued++;
+    this.#reads = this.#reads.then(() => this.#load());
+    await this.#reads;
+  }
+
+  async #load() {
     try {
       const { title, live, dvr = false } = await this.#enter();
+      this.refused = false;
       this.#hasDVR = dvr;
       this.title = title;
       this.live = live;
@@ -64,7 +76,7 @@ export class WallRoom extends EventTarget {
       this.problem = asProblem(error);
       if ([401, 403, 404].includes(this.problem.status)) this.token = null;
     }
-    this.#reading = false;
+    this.#queued--;
     this.dispatchEvent(new Event('change'));
   }
 
@@ -76,9 +88,20 @@ export class WallRoom extends EventTarget {
 
   /** @param {string} input a token or the room's password */
   async useInput(input) {
-    if (!await this.#access.useInput(input)) return;
-    this.refused = false;
-    await this.refresh();
+    this.#access.useInput(input);
+    await this.#read();
+  }
+
+  /** Tries every credential again, because the room may have become public. */
+  async retry() {
+    this.#access.restart();
+    this.#retriedAt = performance.now();
+    await this.#read();
+  }
+
+  /** When it was last retried, as performance.now(). */
+  get retriedAt() {
+    return this.#retriedAt;
   }
 
   /** @returns {Promise<{title: string, live: boolean, dvr?: boolean}>} @throws {Problem} the first refusal, if every credential is refused */

@@ -70,6 +70,10 @@ export class Tile extends EventTarget {
     this.#followAccess();
   }
 
+  retry() {
+    if (this.#player?.state === 'failed') this.#player.play();
+  }
+
   #activate() {
     this.#active = true;
     if (this.room.token === null) this.room.refresh();

@@ -5,7 +5,10 @@
  * Fragment: #token=… for all rooms, and #token.ROOM=… or #invite.ROOM=… for one (never in the query: servers log it).
  * @module
  */
+import { noticeFor } from '../client/problem.js';
 import { Access } from '../shared/access.js';
+import { AdminAPI } from '../shared/adminapi.js';
+import { noticeText } from '../shared/refusals.js';
 import { $, $input, parseLocation, setText, setTitle, show } from '../shared/ui.js';
 import { showChooser } from './chooser.js';
 import { Grid } from './grid.js';
@@ -15,6 +18,8 @@ import { offerTimeline } from './timeline.js';
 
 const MAX_TILES = 64;
 const REFRESH_MS = 15000;
+/** The node limits failed requests, so only this many refused rooms are asked at each refresh. */
+const MAX_RETRIES = 2;
 
 const { base, query } = parseLocation('');
 const items = splitList(query.getAll('rooms').join(','));
@@ -48,7 +53,32 @@ function draw() {
 function drawTokenForm() {
   const shown = grid.enlarged ? [grid.enlarged.room] : [...rooms.values()];
   show($('token-form'), shown.some((room) => room.refused));
-  setText($('token-label'), grid.enlarged ? 'Token or password for this room' : 'Token for the private rooms');
+  setText($('token-label'), grid.enlarged ? 'Token or password for this room' : 'Token or password for the private rooms');
+}
+
+/** Tries the user's input as a token for all rooms, or else as the password of each refused one. @param {string} input */
+async function useInput(input) {
+  show($('token-problem'), false);
+  const me = grid.enlarged ? null : await new AdminAPI(base, () => input.trim()).me();
+  if (me?.authentication) {
+    common.token = input;
+    location.reload();
+    return;
+  }
+  const refused = grid.enlarged ? [grid.enlarged.room] : [...rooms.values()].filter((room) => room.refused);
+  for (const room of refused) await room.useInput(input);
+  const problem = refused.every((room) => room.problem) ? refused[0]?.problem : null;
+  if (!problem) return;
+  setText($('token-problem'), noticeText(noticeFor(problem)));
+  show($('token-problem'), true);
+}
+
+function refresh() {
+  const active = [...grid.activeRooms];
+  const refused = active.filter((room) => room.refused).sort((a, b) => a.retriedAt - b.retriedAt);
+  for (const room of active) room.refresh();
+  for (const room of refused.slice(0, MAX_RETRIES)) room.retry();
+  grid.retryFailed();
 }
 
 /** Returns the credential that a room has accepted, except for the admin's, which /play finds itself. @param {WallRoom} room */
@@ -61,18 +91,12 @@ function credentialOf({ name, token }) {
 offerTimeline(grid, credentialOf);
 $('token-form').addEventListener('submit', (event) => {
   event.preventDefault();
-  const input = $input('token').value;
+  useInput($input('token').value);
   $input('token').value = '';
-  if (grid.enlarged) {
-    grid.enlarged.room.useInput(input);
-    return;
-  }
-  common.token = input;
-  location.reload();
 });
 grid.addEventListener('change', drawTokenForm);
 for (const room of rooms.values()) room.addEventListener('change', draw);
-setInterval(() => { for (const room of grid.activeRooms) room.refresh(); }, REFRESH_MS);
+setInterval(refresh, REFRESH_MS);
 
 setTitle('Camera wall');
 setText($('too-many'), `A wall shows at most ${MAX_TILES} cameras. Open the others in a second wall.`);

@@ -9,7 +9,7 @@ import { ask } from '../tokensource.js';
 import { Player } from './index.js';
 
 /** A change of one of these attributes needs a new Player. */
-const SOURCE = ['server', 'room', 'publication', 'mode', 'region', 'latency', 'from', 'to'];
+const SOURCE = ['server', 'room', 'publication', 'mode', 'region', 'latency', 'from', 'to', 'preview'];
 const STYLE = `
 :host { display: block; position: relative; aspect-ratio: 16 / 9; overflow: hidden; background: #000; color: #fff; font: 15px/1.4 system-ui, sans-serif; }
 :host([hidden]), [hidden] { display: none; }

@@ -4,6 +4,7 @@
  */
 /** @import { Loaded } from './hlslibrary.js' */
 import { loadLibrary } from './hlslibrary.js';
+import { indexURL } from '../options.js';
 import { Problem, isAnonymous, problemOf } from '../problem.js';
 import { fetchWithToken } from '../token.js';
 
@@ -47,9 +48,6 @@ export async function get(url, token, signal) {
     signal.removeEventListener('abort', abort);
   }
 }
-
-/** @param {string} base @param {string} room */
-export const indexURL = (base, room) => `${base}hls/${encodeURIComponent(room)}/index.m3u8`;
 
 /** @param {string} url @param {string} token @param {AbortSignal} signal @returns {Promise<Index>} */
 export async function fetchIndex(url, token, signal) {

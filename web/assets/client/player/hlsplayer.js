@@ -7,7 +7,8 @@
 import { Backoff } from '../backoff.js';
 import { classifyProblem, note } from '../connection.js';
 import { storedControllers } from './hlscontrollers.js';
-import { engineFor, fetchIndex, fetchKeyedURL, indexURL } from './hlsindex.js';
+import { engineFor, fetchIndex, fetchKeyedURL } from './hlsindex.js';
+import { indexURL } from '../options.js';
 import { LevelChoice } from './hlslevels.js';
 import { onRotation } from './hlsrotation.js';
 import { Reporter, elementReader } from './reports.js';

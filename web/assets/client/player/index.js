@@ -8,6 +8,7 @@ import { checkName, checkTime, serverURL } from '../options.js';
 import { OFFLINE, noticeForLostAudio } from '../problem.js';
 import { TokenSource } from '../tokensource.js';
 import { Captions } from './captions.js';
+import { loadHLS } from './hlsparts.js';
 import { InfoReader } from './info.js';
 import { LATENCIES } from './latency.js';
 import { Monitor } from './monitor.js';
@@ -37,8 +38,8 @@ export class Player extends EventTarget {
   #resumeWhenVisible = false;
   #hasUntriedToken = false; // a token function was set during the current attempt
 
-  /** @param {Public.PlayerOptions} options */
-  constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', latency, fit = true, autoplay = true, from, to }) {
+  /** @param {Public.PlayerOptions & {preview?: unknown}} options preview is for the admin page */
+  constructor({ server, room, token = '', video, publication = '', mode = 'auto', region = '', latency, preview, fit = true, autoplay = true, from, to }) {
     super();
     const base = serverURL(server);
     checkName('room', room);
@@ -56,7 +57,7 @@ export class Player extends EventTarget {
     const audience = () => this.#info.audience;
     this.#timeline = new Timeline(base, room, () => this.#tokens.current, audience);
     this.#playback = new Playback({
-      base, room, publication, mode, region, latency: latency ?? '', token: () => this.#tokens.get(), video, fit, audience, timeline: this.#timeline,
+      base, room, publication, mode, region, latency: latency ?? '', preview: Boolean(preview), token: () => this.#tokens.get(), video, fit, audience, timeline: this.#timeline,
     });
     if (clip) {
       this.#playback.rewind(clip.from);
@@ -161,9 +162,9 @@ export class Player extends EventTarget {
 
   play() {
     if (this.#closed.signal.aborted) return;
-    const { past } = this.#playback;
+    const { clip } = this.#playback;
     const resumesPast = this.#paused && this.behind;
-    if (past.clip && past.position >= past.clip.to) past.seek(past.clip.from);
+    if (clip && this.#playback.past.position >= clip.to) this.#playback.past.seek(clip.from);
     this.#unpause();
     this.#playback.start();
     if (this.#isConnected() && this.#video.paused) this.#playElement();
@@ -253,6 +254,7 @@ export class Player extends EventTarget {
     this.#closed.abort();
     this.#playback.close();
     this.#timeline.stop();
+    this.#reader.expire();
     this.dispatchEvent(new Event('statechange'));
   }
 
@@ -317,9 +319,9 @@ export class Player extends EventTarget {
     const playback = this.#playback;
     this.#timeline.addEventListener('change', () => this.#fire('timelinechange'));
     playback.addEventListener('behind', () => this.#fire('timelinechange'));
-    playback.past.addEventListener('finished', () => this.goLive());
-    playback.past.addEventListener('clipend', () => this.pause());
-    playback.past.addEventListener('media', () => { if (this.#paused) this.#video.pause(); }); // the element may have autoplay
+    playback.addEventListener('finished', () => this.goLive());
+    playback.addEventListener('clipend', () => this.pause());
+    playback.addEventListener('media', () => { if (this.#paused && this.behind) this.#video.pause(); }); // the element may have autoplay
   }
 
   #followBrowser() {
@@ -364,11 +366,13 @@ export class Player extends EventTarget {
     if (!info) return;
     const { title, poster, audience, captions, faults, dvr, live } = info;
     if (!live) this.#monitor.explain(true); // a room that lets viewers wait connects them nonetheless
-    if (dvr && this.#mode !== 'webrtc' && !this.#closed.signal.aborted) this.#timeline.follow();
-    else this.#timeline.stop();
     // A WebRTC session has events with a newer count.
     this.#setInfo(this.#playback.hls && this.#isConnected() ? { title, poster, captions, audience } : { title, poster, captions });
     if (publication === this.#playback.publication && !this.#paused) this.#setAudioFault(faults.audio ?? '');
+    const hasPast = dvr && this.#mode !== 'webrtc';
+    if (hasPast) await loadHLS(); // once there are spans, seek() must work
+    if (hasPast && !this.#closed.signal.aborted) this.#timeline.follow();
+    else this.#timeline.stop();
   }
 
   /** @param {string} fault */

@@ -4,9 +4,8 @@
  */
 /** @import { Faults } from '../../../types/api.js' */
 /** @import { StreamInfo } from '../../../types/sluice.js' */
-import { fetchWithToken } from '../token.js';
+import { persist, request } from '../request.js';
 
-const TIMEOUT_MS = 8000;
 const INTERVAL_MS = 15000;
 const PER_VIEWER_MS = 50; // there may be no CDN, so an audience of any size repeats at most 20 a second
 
@@ -14,14 +13,16 @@ const PER_VIEWER_MS = 50; // there may be no CDN, so an audience of any size rep
 export class InfoReader {
   #url;
   #nextAt = 0;
+  #reading = new AbortController();
 
   /** @param {string} base @param {string} room */
   constructor(base, room) {
     this.#url = `${base}v1/rooms/${encodeURIComponent(room)}/info`;
   }
 
-  /** Allows the next read at once. */
+  /** Allows the next read at once, and gives up one that keeps failing. */
   expire() {
+    this.#reading.abort();
     this.#nextAt = 0;
   }
 
@@ -33,19 +34,19 @@ export class InfoReader {
   /**
    * @param {string} token
    * @param {string} [publication] whose faults to return; by default the program's
-   * @returns {Promise<(StreamInfo & {faults: Faults, dvr: boolean, live: boolean}) | null>} null if it is too early, or on any failure
+   * @returns {Promise<(StreamInfo & {faults: Faults, dvr: boolean, live: boolean}) | null>} null if it is too early, or after a refusal.
+   *     It tries again after any other failure.
    */
   async read(token, publication = '') {
     if (performance.now() < this.#nextAt) return null;
-    this.#nextAt = performance.now() + INTERVAL_MS;
+    this.#nextAt = Infinity; // also after a refusal, because the gateway limits failed requests
+    this.#reading = new AbortController();
+    const { signal } = this.#reading;
     const url = this.#url + (publication && `?${new URLSearchParams({ publication })}`);
     try {
-      // The browser's copy may be from before this viewer connected.
-      const response = await fetchWithToken(url, token, { signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
-      if (response.status >= 400 && response.status < 500 && ![408, 429].includes(response.status)) this.#nextAt = Infinity; // the gateway limits failed requests
-      if (!response.ok) return null;
+      const response = await persist(() => request(url, token), signal);
       const info = { title: '', poster: '', audience: 0, faults: {}, captions: '', ...await response.json() };
-      this.#nextAt += info.audience * PER_VIEWER_MS;
+      if (!signal.aborted) this.#nextAt = performance.now() + INTERVAL_MS + info.audience * PER_VIEWER_MS;
       return info;
     } catch {
       return null;

@@ -3,15 +3,13 @@
  * @module
  */
 /** @import { Change } from '../connection.js' */
+/** @import { HLSPlayer, PastPlayer, Recovery } from './hlsplayers.js' */
 import { note } from '../connection.js';
-import { engineFor, fetchIndex, indexURL } from './hlsindex.js';
-import { HLSPlayer } from './hlsplayer.js';
-import { PastPlayer } from './pastplayer.js';
+import { loadHLS, loadedHLS } from './hlsparts.js';
 import { PictureHold } from './picturehold.js';
 import { FORMAT_CAUSES, NO_VIDEO_CAUSES, OFFLINE, UNPLAYABLE, asProblem } from '../problem.js';
-import { Recovery } from './recovery.js';
 import { rejectedKinds } from '../sdp.js';
-import { endpoint } from '../options.js';
+import { endpoint, indexURL } from '../options.js';
 import { Player } from './whep.js';
 
 const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN
@@ -34,7 +32,8 @@ export function fallbackReason({ state, problem }, neverConnected) {
 
 /**
  * Playback passes on the events "state", "media", "frame" and "viewers" of the player in use. It also fires "layers" when
- * that player's layers change, and "behind" when it leaves the live stream or returns to it.
+ * that player's layers change, "behind" when it leaves the live stream or returns to it, and the past's "finished" and
+ * "clipend". HLS and the past need loadHLS() first, except for the fallback.
  */
 export class Playback extends EventTarget {
   #video;
@@ -42,8 +41,9 @@ export class Playback extends EventTarget {
   #indexURL;
   #whepURL;
   #webrtc;
-  #hls;
-  #recovery;
+  #createParts;
+  /** @type {{hls: HLSPlayer, past: PastPlayer, recovery: Recovery} | null} null until one is needed */
+  #created = null;
   /** @type {Player | HLSPlayer} */
   #active;
   #mode;
@@ -65,41 +65,62 @@ export class Playback extends EventTarget {
    * @param {string} options.mode "webrtc" or "hls" allows only that one
    * @param {string} options.region the region to play from by WebRTC; '' leaves that to the gateway
    * @param {string} options.latency for WebRTC; '' for the room's
+   * @param {boolean} options.preview an administrator's session, which the gateway does not count as a viewer
    * @param {() => string | Promise<string>} options.token
    * @param {HTMLVideoElement} options.video
    * @param {boolean} options.fit
    * @param {() => number} options.audience
    * @param {import('./timeline.js').Timeline} options.timeline
    */
-  constructor({ base, room, publication, mode, region, latency, token, video, fit, audience, timeline }) {
+  constructor({ base, room, publication, mode, region, latency, preview, token, video, fit, audience, timeline }) {
     super();
     this.#video = video;
     this.#token = token;
     this.#mode = mode;
     this.#publication = publication;
     this.#indexURL = indexURL(base, room);
-    const query = String(new URLSearchParams({ ...(region && { region }), ...(latency && { latency }) }));
+    const query = String(new URLSearchParams({ ...(region && { region }), ...(latency && { latency }), ...(preview && { preview: 'true' }) }));
     this.#whepURL = () => endpoint(base, 'whep', room, this.#publication) + (query && `?${query}`);
     const createPlayer = (/** @type {HTMLVideoElement} */ element) => new Player({ url: this.#whepURL(), token, video: element, fit });
     this.#webrtc = createPlayer(video);
     this.facts = this.#webrtc.facts;
-    this.#hls = new HLSPlayer({ base, room, token, video, fit, facts: this.facts });
     this.timeline = timeline;
     this.picture = new PictureHold(video);
-    this.past = new PastPlayer({ base, room, token, video, fit, facts: this.facts }, timeline, this.picture);
-    this.#active = mode === 'hls' ? this.#hls : this.#webrtc;
     this.#follow(this.#webrtc);
-    this.#follow(this.#hls);
-    this.#follow(this.past);
     this.addEventListener('frame', () => this.picture.release());
-    this.#recovery = new Recovery({
-      video,
-      hls: this.#hls,
-      audience,
-      createPlayer,
-      onReady: (player) => this.#returnTo(player),
-      onFailed: (player) => note(this.facts, 'staying on hls', player.cause),
-    });
+    this.#createParts = () => {
+      const { HLSPlayer, PastPlayer, Recovery } = loadedHLS();
+      const options = { base, room, token, video, fit, facts: this.facts };
+      const hls = new HLSPlayer(options);
+      const past = new PastPlayer(options, timeline, this.picture);
+      this.#follow(hls);
+      this.#follow(past);
+      for (const type of ['finished', 'clipend']) past.addEventListener(type, () => this.#fire(type));
+      const recovery = new Recovery({
+        video,
+        hls,
+        audience,
+        createPlayer,
+        onReady: (player) => this.#returnTo(player),
+        onFailed: (player) => note(this.facts, 'staying on hls', player.cause),
+      });
+      return { hls, past, recovery };
+    };
+    this.#active = mode === 'hls' ? this.#parts.hls : this.#webrtc;
+  }
+
+  get #parts() {
+    this.#created ??= this.#createParts();
+    return this.#created;
+  }
+
+  get past() {
+    return this.#parts.past;
+  }
+
+  /** The range of the past that plays, or null. */
+  get clip() {
+    return this.#created?.past.clip ?? null;
   }
 
   /** @param {Player | HLSPlayer} player */
@@ -111,12 +132,12 @@ export class Playback extends EventTarget {
 
   /** The HLS player in use, which may be that of the past, or else null. */
   get hls() {
-    return this.#active instanceof HLSPlayer ? this.#active : null;
+    return this.#active === this.#webrtc ? null : /** @type {HLSPlayer} */ (this.#active);
   }
 
   /** Whether it plays the past. */
   get behind() {
-    return this.#active === this.past;
+    return this.#active === this.#created?.past;
   }
 
   /** The WebRTC player while it is in use, or else null. */
@@ -163,7 +184,7 @@ export class Playback extends EventTarget {
 
   /** @param {string} token a renewed one */
   refresh(token) {
-    this.#recovery.trial?.refresh(token);
+    this.#created?.recovery.trial?.refresh(token);
     return this.#active.refresh(token);
   }
 
@@ -171,7 +192,7 @@ export class Playback extends EventTarget {
   playWebRTC(publication) {
     this.#publication = publication;
     this.#nextCheckAt = 0;
-    this.#hls.captions = false;
+    if (this.#created) this.#created.hls.captions = false;
     if (this.behind) this.#cross(this.#webrtc);
     else if (this.hls) this.#use(this.#webrtc, '');
     this.#webrtc.switchTo(this.#whepURL());
@@ -191,7 +212,7 @@ export class Playback extends EventTarget {
 
   /** Changes to HLS for its captions, or back. @param {boolean} enabled @param {boolean} playing */
   setCaptions(enabled, playing) {
-    this.#hls.captions = enabled;
+    this.#parts.hls.captions = enabled;
     if (this.behind || this.webrtc === this.#livePlayer) return;
     this.#cross(this.#livePlayer);
     if (playing) this.start();
@@ -199,7 +220,7 @@ export class Playback extends EventTarget {
 
   /** The player with which the live stream starts. */
   get #livePlayer() {
-    return this.#mode === 'hls' || this.#hls.captions ? this.#hls : this.#webrtc;
+    return this.#mode === 'hls' || this.#parts.hls.captions ? this.#parts.hls : this.#webrtc;
   }
 
   /** Changes the player at the viewer's wish. The picture stays, and no "stopped" is reported. @param {Player | HLSPlayer} player */
@@ -207,7 +228,7 @@ export class Playback extends EventTarget {
     const previous = this.#active;
     clearTimeout(this.#connectTimer);
     this.#cancelCheck();
-    this.#recovery.stop();
+    this.#created?.recovery.stop();
     this.picture.hold();
     this.#active = player;
     this.reason = '';
@@ -242,8 +263,8 @@ export class Playback extends EventTarget {
     this.#problem = problem;
     clearTimeout(this.#connectTimer);
     if (['connected', 'waiting', 'stopped'].includes(state)) this.#cancelCheck();
-    if (state === 'stopped' || state === 'refused') this.#recovery.stop();
-    else if (this.reason && this.reason !== 'no WebRTC') this.#recovery.start(FORMAT_CAUSES.includes(this.#webrtc.cause) ? 0 : RETRY_WEBRTC_MS);
+    if (state === 'stopped' || state === 'refused') this.#created?.recovery.stop();
+    else if (this.reason && this.reason !== 'no WebRTC') this.#parts.recovery.start(FORMAT_CAUSES.includes(this.#webrtc.cause) ? 0 : RETRY_WEBRTC_MS);
     const hlsGone = problem?.problem === 'hls-off' || (problem?.problem === 'hls-unavailable' && this.reason !== 'no WebRTC');
     if (this.hls && this.#mode !== 'hls' && hlsGone) {
       this.playWebRTC(this.#publication);
@@ -283,8 +304,8 @@ export class Playback extends EventTarget {
       if (check.signal.aborted) return;
       this.#check = null;
       if (!usable) return otherwise?.();
-      this.#use(this.#hls, reason);
-      return this.#hls.start();
+      this.#use(this.#parts.hls, reason);
+      return this.#parts.hls.start();
     });
     return true;
   }
@@ -297,6 +318,7 @@ export class Playback extends EventTarget {
 
   /** @param {AbortSignal} signal @param {boolean} noWebRTC HLS should also wait for the stream, retry and ask for a token */
   async #isHLSUsable(signal, noWebRTC) {
+    const { engineFor, fetchIndex } = await loadHLS();
     let index = { codecs: /** @type {string[]} */ ([]) };
     try {
       index = await fetchIndex(this.#indexURL, await this.#token(), signal);
@@ -331,13 +353,13 @@ export class Playback extends EventTarget {
   #returnTo(player) {
     const { t0, answerMs, connectedMs } = player.facts;
     // A browser need not present frames in an element outside the document.
-    const firstFrameMs = this.#hls.soundOnly ? null : player.facts.firstFrameMs ?? connectedMs;
+    const firstFrameMs = this.#parts.hls.soundOnly ? null : player.facts.firstFrameMs ?? connectedMs;
     Object.assign(player.facts, { firstFrameMs, history: this.facts.history }); // its current session keeps using these
     player.facts = Object.assign(this.facts, { attempts: this.facts.attempts + 1, t0, answerMs, connectedMs, firstFrameMs });
     this.#webrtc.detach();
     this.#active = this.#webrtc = player;
     this.reason = '';
-    this.#hls.stop();
+    this.#parts.hls.stop();
     this.#follow(player);
     player.attach(this.#video);
     note(this.facts, 'mode', 'webrtc');

@@ -3,11 +3,12 @@
  * @module
  */
 /** @import * as API from '../../../types/api.js' */
-import { get } from './hlsindex.js';
-import { asProblem } from '../problem.js';
+import { Problem, asProblem } from '../problem.js';
+import { request } from '../request.js';
 
 const INTERVAL_MS = 15000;
 const SOON_MS = 3000;
+const TIMEOUT_MS = 25000; // a store or another node may be slow
 /** An open span that ends earlier than this is waiting for its publisher to return. */
 export const MAX_LAG_MS = 25000;
 const PER_VIEWER_MS = 50; // an audience of any size reads at most 20 times a second
@@ -88,7 +89,7 @@ export class Timeline extends EventTarget {
     if (signal.aborted) return;
     if (status === 404) this.stop();
     else if (status === 401 || status === 403) this.#following = null; // the gateway limits failed requests
-    else this.#schedule((this.offline && this.#growing ? SOON_MS : INTERVAL_MS) + this.#audience() * PER_VIEWER_MS, signal);
+    else this.#schedule((status !== 200 || (this.offline && this.#growing) ? SOON_MS : INTERVAL_MS) + this.#audience() * PER_VIEWER_MS, signal);
   }
 
   /** Reads the spans now. @param {AbortSignal} signal @throws {import('../problem.js').Problem} */
@@ -123,7 +124,10 @@ export class Timeline extends EventTarget {
 
   /** @param {string} path below the room's URL @param {AbortSignal} signal */
   async #get(path, signal) {
-    return JSON.parse((await get(`${this.#base}v1/rooms/${this.#room}/${path}`, this.#token(), signal)).text);
+    const response = await request(`${this.#base}v1/rooms/${this.#room}/${path}`, this.#token(), { timeoutMs: TIMEOUT_MS });
+    const result = await response.json();
+    if (signal.aborted) throw new Problem({ status: 0 });
+    return result;
   }
 
   /** @param {Span[]} spans */

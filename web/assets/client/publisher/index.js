@@ -74,7 +74,13 @@ export class Publisher extends EventTarget {
   /** @param {number} maxBitrate */
   async setMaxBitrate(maxBitrate) {
     checkLimit('maxBitrate', maxBitrate);
-    await this.#connection.setBitrate(maxBitrate);
+    await this.#connection.setLimits({ maxBitrate });
+  }
+
+  /** @param {number} maxFramerate */
+  async setMaxFramerate(maxFramerate) {
+    checkLimit('maxFramerate', maxFramerate);
+    await this.#connection.setLimits({ maxFramerate });
   }
 
   /** @param {Public.Token} token */

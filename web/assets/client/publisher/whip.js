@@ -203,15 +203,15 @@ export class Publisher extends Connection {
     return this.pc?.getTransceivers().find((t) => t.receiver.track.kind === kind)?.sender;
   }
 
-  /** @param {number} maxBitrate bit/s, from now on */
-  async setBitrate(maxBitrate) {
-    if (maxBitrate === this.#sending.maxBitrate) return;
-    this.#sending.maxBitrate = maxBitrate;
+  /** Changes the limits of the video, also for later sessions. @param {Partial<Pick<SendOptions, 'maxBitrate' | 'maxFramerate'>>} limits */
+  async setLimits({ maxBitrate = this.#sending.maxBitrate, maxFramerate = this.#sending.maxFramerate }) {
+    if (maxBitrate === this.#sending.maxBitrate && maxFramerate === this.#sending.maxFramerate) return;
+    Object.assign(this.#sending, { maxBitrate, maxFramerate });
     const sender = this.#sender('video');
     if (!sender || this.pc?.signalingState === 'closed') return;
     const parameters = sender.getParameters();
     if (parameters.encodings.length === 0) return;
-    parameters.encodings = withBitrate(parameters.encodings, maxBitrate);
+    parameters.encodings = withBitrate(parameters.encodings, maxBitrate).map((encoding) => ({ ...encoding, maxFramerate: maxFramerate || undefined }));
     await sender.setParameters(parameters);
   }
 }

@@ -4,7 +4,7 @@
  * @module
  */
 /** @import { Problem } from '../problem.js' */
-import { postMessage } from './messages.js';
+import { request } from '../request.js';
 import { LocalParticipant } from './participant.js';
 import { Receiver } from './receiver.js';
 import { emptyRoom, keyOf, reduce, withoutMix } from './roster.js';
@@ -306,7 +306,7 @@ export class Call extends EventTarget {
 
   /** @param {object} message @throws {Problem} */
   async #post(message) {
-    await postMessage(this.#membership.messages, this.#membership.token, message);
+    await request(this.#membership.messages, this.#membership.token, { method: 'POST', body: message });
   }
 
   // ---- tokens and leaving ---------------------------------------------------------------

@@ -4,9 +4,10 @@
  */
 /** @import * as API from '../../../types/api.js' */
 import { Backoff } from '../backoff.js';
-import { Problem, asProblem, problemOf } from '../problem.js';
+import { Problem, asProblem, isTransient, problemOf } from '../problem.js';
+import { received, request } from '../request.js';
 import { screenOf } from './roster.js';
-import { bearer, fetchWithToken, trackToken } from '../token.js';
+import { bearer, trackToken } from '../token.js';
 import { ask } from '../tokensource.js';
 
 const JOIN_TIMEOUT_MS = 10000;
@@ -67,12 +68,13 @@ export const renewalDelay = (lifeMs) => Math.min(Math.max(lifeMs * 0.75, 1000), 
 /** @param {string} url @param {string} token @param {object | undefined} body @param {AbortSignal} signal @throws {Problem} */
 async function post(url, token, body, signal) {
   try {
-    return await fetch(url, {
+    const response = await fetch(url, {
       method: 'POST',
       headers: { 'Content-Type': 'application/json', ...bearer(token) },
       body: body && JSON.stringify(body),
       signal, cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
     });
+    return await received(response);
   } catch {
     throw new Problem({ status: 0 });
   }
@@ -84,10 +86,10 @@ async function post(url, token, body, signal) {
  * @param {string} base @param {string} token @returns {Promise<string>} @throws {Problem}
  */
 export async function identityOf(base, token) {
-  const response = await fetchWithToken(`${base}v1/me`, token, { signal: AbortSignal.timeout(JOIN_TIMEOUT_MS), credentials: 'omit' })
-    .catch(() => { throw new Problem({ status: 0 }); });
-  if (response.status === 429 || response.status >= 500) throw await problemOf(response);
-  const { identity = '' } = response.ok ? await response.json() : {}; // join explains a rejection
+  const response = await request(`${base}v1/me`, token, { timeoutMs: JOIN_TIMEOUT_MS }).catch((problem) => {
+    if (isTransient(problem)) throw problem; // join explains a rejection
+  });
+  const { identity = '' } = await response?.json() ?? {};
   return /^key-[0-9a-f]{16}$/.test(identity) ? '' : identity;
 }
 

@@ -4,7 +4,7 @@
  */
 /** @import { Call } from './call.js' */
 /** @import { Grade } from './quality.js' */
-import { LevelMeter } from '../publisher/capture.js';
+import { LevelMeter } from '../levelmeter.js';
 import { grade } from './quality.js';
 import { isScreen } from './roster.js';
 import { SpeakerDetector } from './speaker.js';

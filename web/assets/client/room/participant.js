@@ -3,11 +3,11 @@
  * @module
  */
 /** @import { RoomEvent } from './roster.js' */
-import { Problem, asProblem, problemOf } from '../problem.js';
+/** @import { Problem } from '../problem.js' */
+import { asProblem } from '../problem.js';
+import { request } from '../request.js';
 import { RoomEvents } from '../roomevents.js';
-import { fetchWithToken } from '../token.js';
 
-const REQUEST_TIMEOUT_MS = 8000;
 const STATE_RETRY_MS = 1000;
 const MAX_STATE_IN_URL = 1000; // characters
 
@@ -109,13 +109,7 @@ export class LocalParticipant {
 
   /** @param {string} method @param {string} url @param {object} [body] @throws {Problem} */
   async #fetch(method, url, body) {
-    const response = await fetchWithToken(url, this.#membership.token, {
-      method,
-      headers: body && { 'Content-Type': 'application/json' },
-      body: body && JSON.stringify(body),
-      keepalive: !body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
-    }).catch(() => { throw new Problem({ status: 0 }); });
-    if (!response.ok) throw await problemOf(response);
+    await request(url, this.#membership.token, { method, body, keepalive: !body });
   }
 
   /** Leaves the room. It is safe in a pagehide listener. */

@@ -4,17 +4,16 @@
  */
 /** @import * as API from '../../../types/api.js' */
 /** @import * as Public from '../../../types/sluice.js' */
+/** @import { Problem } from '../problem.js' */
 import { Backoff } from '../backoff.js';
 import { NOTICES } from './notices.js';
 import { serverURL } from '../options.js';
-import { Problem, problemOf } from '../problem.js';
+import { request } from '../request.js';
 import { Room, callOf } from './room.js';
 import { RoomEvents } from '../roomevents.js';
-import { fetchWithToken } from '../token.js';
 import { ask } from '../tokensource.js';
 
 const MAX_CALLS = 200; // ended calls are remembered, to ignore their late events
-const REQUEST_TIMEOUT_MS = 8000;
 /** The most shared recordings that a snapshot has. */
 export const LISTED_RECORDINGS = 20;
 
@@ -54,6 +53,8 @@ export class Phone extends EventTarget {
   #online = new Map();
   /** @type {readonly Public.SharedRecording[]} newest first */
   #recordings = [];
+  /** @type {readonly Public.MissedCall[]} */
+  #missed = [];
 
   /** @param {Public.PhoneOptions} options */
   constructor({ server, token, watch = [] }) {
@@ -69,6 +70,7 @@ export class Phone extends EventTarget {
   get identity() { return this.#identity; }
   get calls() { return this.#calls; }
   get online() { return this.#online; }
+  get missed() { return this.#missed; }
   get recordings() { return this.#recordings; }
 
   /** @param {readonly string[]} identities */
@@ -147,6 +149,7 @@ export class Phone extends EventTarget {
     if (type === 'recording.available') this.#setRecordings([data, ...this.#recordings.filter(({ recording }) => recording !== data.recording)]);
     if (type === 'snapshot') {
       this.#identity = data.identity;
+      this.#missed = data.missed ?? [];
       this.#online.clear();
       this.#setState('connected');
       const listed = new Set(data.calls.map(({ id }) => id));
@@ -302,13 +305,7 @@ export class Phone extends EventTarget {
    * @param {string} method @param {string} path @param {object} [body] @returns {Promise<T>} @throws {Problem}
    */
   async #send(method, path, body) {
-    const response = await fetchWithToken(this.#base + path, this.#token, {
-      method,
-      headers: body && { 'Content-Type': 'application/json' },
-      body: body && JSON.stringify(body),
-      keepalive: !body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), credentials: 'omit',
-    }).catch(() => { throw new Problem({ status: 0, title: 'The gateway does not respond.' }); });
-    if (!response.ok) throw await problemOf(response);
+    const response = await request(this.#base + path, this.#token, { method, body, keepalive: !body });
     return response.json();
   }
 }

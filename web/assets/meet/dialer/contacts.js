@@ -49,9 +49,20 @@ export class Contacts {
   /** Notes the state of a call for its parties. @param {API.Call} call */
   note(call) {
     const time = Date.parse(call.created);
-    const others = call.from === this.#identity
-      ? call.parties.slice(1).map(({ identity, state }) => ({ identity, time, note: OUTGOING[state] ?? '' }))
-      : [{ identity: call.from, time, note: INCOMING[call.state] ?? '' }];
+    // An identity that has never been online may be a mistake.
+    const isKnown = (/** @type {{identity: string, state: string}} */ { identity, state }) => state !== 'unavailable' || this.identities.includes(identity);
+    this.#add(call.from === this.#identity
+      ? call.parties.slice(1).filter(isKnown).map(({ identity, state }) => ({ identity, time, note: OUTGOING[state] ?? '' }))
+      : [{ identity: call.from, time, note: INCOMING[call.state] ?? '' }]);
+  }
+
+  /** Notes the calls that the user has missed, also while offline. @param {readonly import('../../../types/sluice.js').MissedCall[]} calls */
+  noteMissed(calls) {
+    this.#add(calls.map(({ from, created }) => ({ identity: from, time: Date.parse(created), note: INCOMING.missed })));
+  }
+
+  /** @param {Contact[]} others */
+  #add(others) {
     const latest = [...others, ...this.#list].sort((a, b) => b.time - a.time);
     this.#list = latest.filter((c, i) => latest.findIndex(({ identity }) => identity === c.identity) === i).slice(0, MAX_CONTACTS);
     try {

@@ -7,19 +7,20 @@
  */
 /** @import * as API from '../../../types/api.js' */
 import { NOTICES } from '../notices.js';
-import { setPhase, setStatus, writeNotice } from '../status.js';
+import { setPhase, setStatus } from '../status.js';
 import { Contacts } from './contacts.js';
 import { Phone, isOpen } from '../../client/room/index.js';
 import { asProblem } from '../../client/problem.js';
+import { noticeForAction } from '../../shared/refusals.js';
 import { RecordingList } from './recordings.js';
 import { Ringer } from './ringer.js';
-import { $, $input, setText, setTitle, show } from '../../shared/ui.js';
+import { $, $input, setText, setTitle, show, writeNotice } from '../../shared/ui.js';
 
 /** @typedef {'accept' | 'join' | 'continue'} Entrance as a callee, as the caller, or from another device or page load */
 
 /** @type {Record<string, string>} by the call's final state */
 const OUTCOMES = {
-  unavailable: 'Nobody that you called is online.', declined: 'The call was declined.', missed: 'Nobody answered.',
+  declined: 'The call was declined.', missed: 'Nobody answered.',
   cancelled: 'The call was cancelled.', ended: 'The call has ended.',
 };
 
@@ -31,10 +32,7 @@ function showNote(notice, tone = 'quiet') {
 }
 
 /** @param {unknown} error */
-function showError(error) {
-  const { title, detail } = asProblem(error);
-  showNote({ title: title || 'The gateway does not respond.', detail }, 'bad');
-}
+const showError = (error) => showNote(noticeForAction(error), 'bad');
 
 /** Opens or closes a modal dialog. @param {string} id @param {boolean} open */
 function showDialog(id, open) {
@@ -106,6 +104,7 @@ export class Dialer {
     phone.addEventListener('presence', () => this.#draw());
     phone.addEventListener('statechange', () => {
       if (phone.state === 'connected' && phone.identity !== this.#identity) this.#setUser(phone.identity); // the request in signIn has failed
+      if (phone.state === 'connected') this.#contacts?.noteMissed(phone.missed);
       if (phone.error) {
         this.#contacts = null;
         if (!this.#meeting.call) this.#release();
@@ -177,15 +176,21 @@ export class Dialer {
     return [...this.#phone?.calls.values() ?? []].find(({ id, state }) => state === 'accepted' && id !== this.#own?.id);
   }
 
-  /** @param {boolean} video */
-  #openDevices(video) {
-    Object.assign(this.#meeting.media, { microphone: true, camera: video });
+  /** @param {boolean} video @param {boolean} [continues] a call after a reload, which keeps what the user has switched off */
+  #openDevices(video, continues = false) {
+    const { devices } = this.#meeting;
+    if (!continues) devices.setPaused('microphone', false);
+    devices.setPaused('camera', !video || (continues && devices.isPaused('camera')));
     this.#page.openDevices();
   }
 
   /** @param {string[]} to */
   async #dial(to) {
     if (this.#own || !this.#phone) return;
+    if (to.length === 0 || to.includes(this.#identity)) {
+      showNote({ title: to.length > 0 ? 'You cannot call yourself.' : 'Whom do you want to call?', next: 'Enter the identity of somebody else.' }, 'bad');
+      return;
+    }
     const own = { id: '', entered: false };
     this.#own = own;
     showNote(null);
@@ -212,7 +217,7 @@ export class Dialer {
     this.#release();
     showNote(null);
     this.#own = { id: call.id, entered: false, shared: how === 'continue' };
-    this.#openDevices(video);
+    this.#openDevices(video, how === 'continue');
     this.#enter(call, how);
     this.#draw();
   }
@@ -233,9 +238,26 @@ export class Dialer {
       const notice = { title: OUTCOMES[call.state] ?? OUTCOMES.ended, detail: '', next: '' };
       if (this.#meeting.call) this.#meeting.end(notice);
       this.#release();
-      showNote(notice);
+      if (call.state === 'unavailable') this.#explainUnavailable(call.to);
+      else showNote(notice);
     }
     this.#draw();
+  }
+
+  /** Nothing tells an offline user from a mistyped identity, unless somebody with a similar one is online. @param {readonly string[]} to */
+  async #explainUnavailable(to) {
+    const notice = { title: 'Nobody that you called is online.', detail: `If “${to.join('”, “')}” is spelled right, they see your call when they return.` };
+    showNote(notice);
+    const known = this.#contacts?.identities ?? [];
+    const similar = to.flatMap((identity) => [identity.toLowerCase(), ...known.filter((other) => other.toLowerCase() === identity.toLowerCase())]);
+    const identities = [...new Set(similar)].filter((other) => !to.includes(other) && other !== this.#identity);
+    if (identities.length === 0) return;
+    /** @type {Promise<API.Listing<API.Presence>>} */
+    const lookup = this.#meeting.api.pages(`v1/presence?${new URLSearchParams({ identities: identities.join() })}`, identities.length);
+    const online = (await lookup.catch(() => null))?.items.find((other) => other.online)?.identity;
+    if (!online || this.#own) return;
+    showNote({ title: `Did you mean “${online}”, who is online?`, detail: 'Upper and lower case matter.' });
+    $input('dial-to').value = to.map((identity) => (identity.toLowerCase() === online.toLowerCase() ? online : identity)).join(', ');
   }
 
   /** @param {API.Call} call @param {Entrance} how */
@@ -268,7 +290,7 @@ export class Dialer {
   #release() {
     const call = this.#own?.shared ? undefined : this.#phone?.calls.get(this.#own?.id ?? '');
     this.#own = null;
-    this.#meeting.media.close();
+    this.#meeting.devices.close();
     delete document.body.dataset.role;
     if (!call || !isOpen(call)) return;
     this.#handled.add(call.id);
