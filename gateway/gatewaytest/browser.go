@@ -122,6 +122,7 @@ type PageOptions struct {
 	Relay   bool      // send media only through TURN
 	Via     *UDPRelay // if not nil, send media through this relay
 	Omit    string    // a regular expression; attributes that match it are removed from offers
+	Script  string    // runs in each document, after the probe and before the page's own scripts
 }
 
 // Page is a page in its own window.
@@ -148,7 +149,7 @@ func (b *Browser) Open(url string, o PageOptions) *Page {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	script := fmt.Sprintf("window.__settings = %s;\n%s", settings, probe)
+	script := fmt.Sprintf("window.__settings = %s;\n%s;\n%s", settings, probe, o.Script)
 	err = chromedp.Do(ctx, chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: script})
 		if err == nil && o.Decoded {

@@ -1,0 +1,212 @@
+//go:build e2e && long && linux
+
+package pages_test
+
+import (
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+)
+
+const inMeeting = `q('#state').textContent.startsWith('In the meeting') && !q('#call').hidden`
+
+// joinAsGuest enters the password in the lobby of the room "show".
+func (p adminPage) joinAsGuest() {
+	p.Click("#join")
+	p.Until(`q('#password').checkVisibility()`)
+	p.Fill("#password", "open sesame")
+	p.Click("#join")
+	p.Until(inMeeting)
+}
+
+const withGuests = `"password":"open sesame","guests":["publish","subscribe"]`
+
+func TestE2ELobbySurvivesATimeout(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	for _, method := range []string{"GET", "POST"} {
+		s.proxy.intercept(method, "/v1/", s.proxy.stallBody)
+	}
+	s.Visit("/meet/show?name=Ann&" + harness.TinyCamera + "#token=owner-key")
+	s.Until(`q('#preview').videoWidth > 0 && !document.body.innerText.includes('TimeoutError')`)
+	s.Until(`(q('#call').hidden && !q('#join').disabled && q('#join').click(), ` + inMeeting + `)`)
+}
+
+func TestE2EAdminChecksAnUnconfirmedSave(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	s.Visit("/admin#token=owner-key")
+	s.edit("show")
+	s.set("#room-max-viewers", "7")
+	s.proxy.intercept("PATCH", "/v1/rooms/show", s.proxy.stallBody)
+	s.save()
+	s.WaitText("#notice", "Saved show.")
+	s.checkRoom("show", `{"max_viewers":7}`)
+}
+
+func TestE2EMeetExplainsANameOfSpaces(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	s.Visit("/meet/show?" + harness.NoMedia)
+	s.Fill("#name", "   ")
+	s.Click("#join")
+	s.Until(`q('#name').validationMessage !== '' && document.activeElement === q('#name')`)
+}
+
+func TestE2EKickedViewerLearnsThatThePasswordStillWorks(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	s.Visit("/play/show")
+	s.WaitText("#token-form", "")
+	s.SubmitToken("open sesame")
+	s.Until(harness.IsPlaying)
+	admin := s.tab("/admin#token=owner-key")
+	admin.openDetails("show")
+	admin.Until(`[...document.querySelectorAll('.sessions .line')].find((row) => row.innerText.includes('watches') && !row.innerText.includes('preview'))?.querySelector('.kick').click() ?? q('#sure').open`)
+	admin.Click("#sure-yes")
+	s.WaitText("#notice", "To come back, enter the password")
+	s.SubmitToken("open sesame")
+	s.Until(harness.IsPlaying)
+}
+
+func TestE2EParticipantReloadsInALockedRoom(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	host := s.tab("/meet/show?name=Host&auto=1&" + harness.NoMedia + "#token=owner-key")
+	host.Until(inMeeting)
+	s.Visit("/meet/show?name=Ann&" + harness.TinyCamera)
+	s.joinAsGuest()
+	host.Until(`sluice.call.room.participants.length === 2`)
+	host.Choose("#lock")
+	host.Until(`q('#lock').ariaChecked === 'true'`)
+	s.NavigateBy(`location.reload()`)
+	host.Until(`sluice.call.room.participants.length === 1`)
+	s.Click("#join")
+	s.Until(`(q('#password').checkVisibility() && (q('#password').value = 'open sesame', q('#join').click()), ` + inMeeting + `)`)
+
+	stranger := s.tab("/meet/show?name=Ann&" + harness.NoMedia)
+	stranger.Click("#join")
+	stranger.Until(`q('#password').checkVisibility()`)
+	stranger.Fill("#password", "open sesame")
+	stranger.Click("#join")
+	stranger.WaitText("#refusal", "locked")
+}
+
+func TestE2EPlayerRepeatsFailedRequests(t *testing.T) {
+	for _, path := range []string{"/info", "/later-", "/hlsplayers-", "/events"} {
+		t.Run(path[1:], func(t *testing.T) {
+			s := openProxiedShow(t, `"title":"Town hall","public":true,"hls":true,"dvr":{"keep":600,"viewers":true}`)
+			s.proxy.intercept("GET", path, badGateway)
+			s.proxy.intercept("HEAD", path, badGateway)
+			s.Visit("/play/show#token=owner-key")
+			s.Until(`document.title.includes('Town hall')`)
+			s.Click("#open-clip")
+			s.Click("#clip-preview")
+			s.Until(`sluice.session.state === 'playing' && q('#state').textContent === 'Replay' && !q('#open-chat').hidden`)
+			if matching := slices.DeleteFunc(s.proxy.take(), func(request string) bool { return !strings.Contains(request, path) }); len(matching) < 2 {
+				t.Errorf("got the requests %v, want a failed one and another", matching)
+			}
+		})
+	}
+}
+
+func TestE2EWallRecovers(t *testing.T) {
+	s := openProxiedShow(t, `"public":true`)
+	wall := wallPage{adminPage: s.adminPage}
+	s.Visit("/wall?rooms=show")
+	wall.waitPlaying("show")
+	s.call("PATCH", "/v1/rooms/show", `{"public":false}`)
+	s.WaitText("#token-form", "")
+	s.call("PATCH", "/v1/rooms/show", `{"public":true}`)
+	wall.waitPlaying("show")
+}
+
+func TestE2EWallTakesAPassword(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	s.Visit("/wall?rooms=show")
+	s.WaitText("#token-form", "")
+	s.SubmitToken("it’s wrong")
+	s.WaitText("#token-problem", "Wrong password")
+	s.audit("wall-wrong-password")
+	s.SubmitToken("open sesame")
+	wallPage{adminPage: s.adminPage}.waitPlaying("show")
+}
+
+func TestE2EChatKeepsWhatIsTypedMeanwhile(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	s.Visit("/play/show#token=owner-key")
+	s.Click("#open-chat")
+	typed := make(chan struct{})
+	s.proxy.intercept("POST", "/messages", func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-typed:
+			s.proxy.node.ServeHTTP(w, r)
+		case <-r.Context().Done():
+		}
+	})
+	s.Say("first")
+	s.Fill("#text", "second")
+	close(typed)
+	s.WaitMessage("first")
+	s.proxy.intercept("POST", "/messages", badGateway)
+	s.Click("#write button")
+	s.WaitText("#write-problem", "Not sent")
+	s.Until(`q('#text').value === 'second'`)
+}
+
+func TestE2EMeetSaysWhyARecordingEnded(t *testing.T) {
+	dir := t.TempDir()
+	keepsData := func(c *gateway.Config) {
+		c.Data = dir
+		c.RecordDir = filepath.Join(dir, "recordings")
+	}
+	s := openProxiedShow(t, `"title":"Team meeting"`, keepsData)
+	s.Visit("/meet/show?name=Ann&auto=1&" + harness.NoMedia + "#token=owner-key")
+	s.Until(inMeeting)
+	record := func() {
+		s.Choose("#record")
+		s.Click("#record-start")
+		s.WaitText("#recorded", "Recording")
+	}
+	record()
+	s.Resize(375, 667)
+	s.Until(`q('#room').textContent === 'Team meeting' && q('#room').scrollWidth <= q('#room').clientWidth`)
+	s.audit("meet-recording")
+	if err := s.node.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	next := startAdminNode(t, keepsData, fixture.WithRecording).URL()
+	s.proxy.forwardTo(t, next)
+	s.WaitText("#toasts", "because the node stopped")
+	harness.KeyedShow{URL: next}.Publish(t, "show", "owner-key", 160)
+	s.Until(inMeeting + ` && sluice.call.participants.length === 2`)
+	record()
+	s.Until(`!q('#toasts').innerText.includes('The recording is ready')`)
+}
+
+func TestE2EDialerExplainsCallsThatCannotRing(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	dialer := func(identity string) adminPage {
+		p := s.tab("/call?" + harness.NoMedia + "#token=" + fixture.Mint(t, fixture.ClaimsWith(identity, "*", auth.Call)))
+		p.WaitText("#dial-identity", identity)
+		p.WaitText("#state", "Online")
+		return p
+	}
+	ann := dialer("ann")
+	dial := func(to, want string) {
+		ann.Fill("#dial-to", to)
+		ann.Click("#dial-call")
+		ann.WaitText("#dial-note", want)
+	}
+	dial("ann", "You cannot call yourself.")
+	dial("bob", "they see your call when they return")
+	bob := dialer("bob")
+	bob.WaitText("#contacts", "ann")
+	bob.WaitText("#contacts", "Missed")
+	bob.audit("call-missed")
+	dial("Bob", "Did you mean “bob”")
+	ann.Until(`!q('#contacts').textContent.includes('Bob')`)
+	ann.audit("call-misspelled")
+}
