@@ -713,7 +713,7 @@ paths:
     get:
       tags: [rooms]
       summary: Describe a room to a viewer
-      description: Requires the same access as `index.m3u8`, even if HLS is off. A room that does not exist is described as not live. Caches may keep the response for 2 s, only if anyone can play the room.
+      description: Requires the same access as `index.m3u8`, even if HLS is off, or a token that may open a session in the room. A room that does not exist is described as not live. Caches may keep the response for 2 s, only if anyone can play the room.
       parameters:
         - { name: publication, in: query, schema: { $ref: "#/components/schemas/name" }, description: "The publication that `faults` describes. Default: the program feed." }
       responses: &roomInfoResponses

@@ -47,7 +47,10 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 			WHIP: g.whip, WHEP: g.whep, RequireAuth: cfg.SessionRequireAuth, Transcoder: g.transcoder,
 		},
 		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url, RTMPURL: rtmpURL, SRTURL: g.srtURL, RTSPURL: g.rtspURL, Transcoder: g.transcoder},
-		&control.Streams{Locate: locate, Playlists: g.access.Playlists, SFU: g.sfu, Ingest: g.ingest, Directory: &room.Directory{Rooms: g.rooms, IsPublic: g.access.Playlists.IsPublic}},
+		&control.Streams{
+			Locate: locate, Playlists: g.access.Playlists, Access: g.access, Gate: g.gate(), SFU: g.sfu, Ingest: g.ingest,
+			Directory: &room.Directory{Rooms: g.rooms, IsPublic: g.access.Playlists.IsPublic},
+		},
 		&control.Sessions{Locate: locate, Registry: registry, Tokens: g.access.Sessions, Directory: directory, Table: table, SFU: g.sfu},
 		&control.Publications{Locate: locate, Rooms: g.rooms, Storage: g.access.Storage, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},

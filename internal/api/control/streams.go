@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/bridge/ingest"
@@ -12,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -19,6 +21,8 @@ import (
 type Streams struct {
 	Locate    *api.Locator
 	Playlists *access.Playlists
+	Access    *access.Authority
+	Gate      *gate.Gate
 	Directory *room.Directory
 	SFU       *sfu.Rooms
 	Ingest    *ingest.Service
@@ -28,8 +32,27 @@ type Streams struct {
 func (h *Streams) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: "/v1/streams", Auth: api.Public, Origin: api.AnyOrigin, Handler: h.list},
-		{Method: "GET", Path: "/v1/rooms/:room/info", Location: h.Locate.PreferRoomOwner, Auth: playlistViewer(h.Locate.Node), Origin: api.AnyOrigin, Handler: h.get},
+		{Method: "GET", Path: "/v1/rooms/:room/info", Location: h.Locate.PreferRoomOwner, Auth: h.viewerOrOccupant, Origin: api.AnyOrigin, Handler: h.get},
 	}
+}
+
+// viewerOrOccupant also admits those who take part in a room, because they must learn that it is stored.
+func (h *Streams) viewerOrOccupant(a *access.Authority, r *api.Request) error {
+	err := playlistViewer(h.Locate.Node)(a, r)
+	if err != nil && h.isOccupant(r) {
+		return nil
+	}
+	return err
+}
+
+// isOccupant reports whether the caller's token may open a session in the room now.
+func (h *Streams) isOccupant(r *api.Request) bool {
+	hasGrant := r.Caller.Allows(r.Room(), auth.Publish) || r.Caller.Allows(r.Room(), auth.Subscribe)
+	if r.Signed || r.Caller.Public || !hasGrant {
+		return false
+	}
+	caller, err := h.Access.Enter(r.Context(), r.Credentials, r.Room(), auth.Publish, auth.Subscribe)
+	return err == nil && h.Gate.CheckLock(r.Context(), caller, r.Room()) == nil
 }
 
 func (h *Streams) list(w http.ResponseWriter, r *api.Request) error {
@@ -56,7 +79,7 @@ func (h *Streams) get(w http.ResponseWriter, r *api.Request) error {
 	}
 	settings, _ := h.Locate.Node.Registry.Room(r.Room())
 	settings.Name = r.Room()
-	if err := h.Playlists.Recheck(r.Caller, settings); err != nil {
+	if err := h.Playlists.Recheck(r.Caller, settings); err != nil && !h.isOccupant(r) {
 		return err
 	}
 	info, _ := h.SFU.Info(r.Room())

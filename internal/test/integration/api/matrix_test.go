@@ -43,7 +43,7 @@ var accessMatrix = map[string]string{
 	"GET /hls/:room/:generation/:file": everyCaller, // media; TestHLSAccess covers playlists
 	"POST /v1/rooms/:room/hls/stats":   forViewers + " public",
 	"GET /v1/streams":                  everyCaller,
-	"GET /v1/rooms/:room/info":         forViewers + " public",
+	"GET /v1/rooms/:room/info":         forViewers + " public publish",
 	"GET /v1/rooms/:room/hls":          forViewers + " public",
 
 	// TestDVRAccess covers which spans these show.

@@ -47,6 +47,8 @@ func TestReturnToLockedRoom(t *testing.T) {
 				host.WantLeft(tab.ID, "left")
 				tt.meanwhile(b)
 				b.Offer("room-locked", "/whep/demo", token("bob", "other"))
+				b.Call("room-locked", "GET", "/v1/rooms/demo/info", token("bob", "other"), "")
+				b.Call(tt.problem, "GET", "/v1/rooms/demo/info", token("ann", "second"), "")
 				b.Offer(tt.problem, "/whep/demo", token("ann", "second"))
 			})
 		})
