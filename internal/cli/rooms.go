@@ -163,7 +163,7 @@ func (c *roomsCmd) create(ctx context.Context, stdout, stderr io.Writer) error {
 	if c.Create.Room != nil {
 		body["name"] = *c.Create.Room
 	}
-	return c.printResource(ctx, http.MethodPost, "/v1/rooms", body, &roomView{}, stdout)
+	return c.saveRoom(ctx, http.MethodPost, "/v1/rooms", body, stdout, stderr)
 }
 
 func (c *roomsCmd) update(ctx context.Context, stdout, stderr io.Writer) error {
@@ -183,7 +183,19 @@ func (c *roomsCmd) update(ctx context.Context, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
-	return c.printResource(ctx, http.MethodPatch, c.Update.path(), body, &roomView{}, stdout)
+	return c.saveRoom(ctx, http.MethodPatch, c.Update.path(), body, stdout, stderr)
+}
+
+// saveRoom sends settings and prints the room. It says so if a new password keeps no viewer out.
+func (c *roomsCmd) saveRoom(ctx context.Context, method, path string, body map[string]any, stdout, stderr io.Writer) error {
+	var room roomView
+	if err := c.printResource(ctx, method, path, body, &room, stdout); err != nil {
+		return err
+	}
+	if body["password"] != nil && room.Public {
+		_, _ = fmt.Fprintln(stderr, "warning: the room is public, so anyone can watch without the password. To require it, update the room with --no-public.")
+	}
+	return nil
 }
 
 func (c *roomsCmd) createInvite(ctx context.Context, stdout io.Writer) error {

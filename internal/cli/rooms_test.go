@@ -106,6 +106,17 @@ func TestRoomOutputSettings(t *testing.T) {
 	}
 }
 
+func TestPasswordOfPublicRoomWarns(t *testing.T) {
+	t.Parallel()
+	rooms := roomsOf(t, gatewaytest.Start(t).URL())
+	password := keyFile(t, "open sesame")
+	for line, want := range map[string]bool{"create open --public --password-file": true, "create closed --password-file": false} {
+		if got := rooms(line, password); got.status != 0 || strings.Contains(got.stderr, "--no-public") != want {
+			t.Errorf("%s: got %+v, want a warning: %t", line, got, want)
+		}
+	}
+}
+
 func TestRoomSettings(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
