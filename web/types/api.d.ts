@@ -328,6 +328,7 @@ export interface Session extends Status {
   identity?: string;
   name?: string;
   claimed?: boolean;
+  expires?: string;
   preview?: boolean;
   protocol?: string;
   transport?: string;

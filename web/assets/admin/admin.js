@@ -98,7 +98,9 @@ function drawResult(error) {
   rooms.leave();
   if (error.status === 401) credentials.stopRemembering(); // the other pages would keep sending it
   if (wasHidden) $('token').focus();
-  setText($('ask-title'), error.status === 403 ? `This token cannot list ${name}.` : 'This page needs a token.');
+  const room = parseLocation('').query.get('room');
+  const forbidden = room ? `This token does not administer the room “${room}”.` : `This token cannot list ${name}.`;
+  setText($('ask-title'), error.status === 403 ? forbidden : 'This page needs a token.');
   setText($('ask-detail'), `Enter the admin key, which “sluice init” has saved in admin.txt and keys.txt, or any token with the “admin” grant ${needsOperator ? ALL_ROOMS : 'on the rooms to show'}.`);
   const reason = error.problem === 'invalid-token' ? 'Wrong key. The admin key is in admin.txt, in the folder where you ran “sluice init”. It is also in keys.txt there, before “* all”.' : problemText(error);
   showText($('ask-problem'), (error.status !== 403 && credentials.token) || error.problem === 'origin-refused' ? reason : '');

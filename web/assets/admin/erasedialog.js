@@ -24,7 +24,7 @@ export class EraseDialog {
       const [room, to] = [this.#room, this.#to];
       await page.api.eraseDVR(room, to);
       this.#dialog.close();
-      notify('good', `Erased the DVR video of ${room}${to ? ` before ${timeText(to.toISOString())}` : ''}.`);
+      notify('good', to ? `${room} now has no DVR video from before ${timeText(to.toISOString())}.` : `Erased the DVR video of ${room}.`);
     });
   }
 
@@ -48,7 +48,9 @@ export class EraseDialog {
   #draw() {
     const to = this.#to;
     const lacksTime = to !== null && Number.isNaN(to.getTime());
-    $button('erase-confirm').disabled = lacksTime;
-    setText($('erase-detail'), lacksTime ? 'Enter the date and the time, in your time zone.' : `${this.#describe(to)} DVR stays on, and stores new video.`);
+    const isInFuture = to !== null && to.getTime() > Date.now();
+    const fault = (lacksTime && 'Enter the date and the time, in your time zone.') || (isInFuture && 'That time is in the future. Correct it, or choose Everything.');
+    $button('erase-confirm').disabled = Boolean(fault);
+    setText($('erase-detail'), fault || `${this.#describe(to)} DVR stays on, and stores new video.`);
   }
 }

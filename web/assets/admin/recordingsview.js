@@ -34,7 +34,7 @@ export class RecordingsView {
     const mayList = me?.grants.includes('record') ?? true;
     const { items, more, unreachable } = mayList ? await api.allRecordings(this.#shown) : { items: [], more: false, unreachable: [] };
     this.#list.draw(items.map((recording) => ({
-      room: { name: recording.room, title: recording.room_exists ? recording.room_title : `${recording.room} (deleted or temporary)` },
+      room: { name: recording.room, title: recording.room_exists ? recording.room_title : `${recording.room} (deleted or ended)` },
       recording,
     })));
     showText($('recordings-missing'), mayList ? unreachableText(unreachable, 'recordings') : 'This token lacks the “record” grant.');

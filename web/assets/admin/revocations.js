@@ -23,12 +23,15 @@ export const OWN_WARNING = 'This can include the token that you are signed in wi
 /** @param {Criteria} criteria @param {API.Me | null} me */
 export const mayBeOwn = ({ identity, token_id: token }, me) => (identity ? identity === me?.identity : !token);
 
-/** Stores a revocation and reports its effect. @param {import('./operatorapi.js').OperatorAPI} api @param {Criteria} criteria */
-export async function revoke(api, criteria) {
+/**
+ * Stores a revocation and reports its effect.
+ * @param {import('./operatorapi.js').OperatorAPI} api @param {Criteria} criteria @param {string} [caveat] what it does not prevent
+ */
+export async function revoke(api, criteria, caveat = '') {
   const { sessions, unreachable = [] } = await api.revoke(criteria);
   const unknown = unreachable.length > 0 ? ` No response from ${unreachable.join(', ')}, whose sessions are not counted.` : '';
   const hint = 'To disconnect somebody who is watching, choose Revoke on their row under the room’s Details: a name is not an identity.';
-  if (sessions > 0) notify('good', `Revoked: ${subjectText(criteria)}. ${count(sessions, 'session')} ended.${unknown}`);
+  if (sessions > 0) notify(caveat ? 'warn' : 'good', `Revoked: ${subjectText(criteria)}. ${count(sessions, 'session')} ended.${unknown} ${caveat}`.trim());
   else notify('warn', `No session has ended, because none uses such a token.${unknown} Refused from now on: ${subjectText(criteria)}. ${hint}`);
 }
 

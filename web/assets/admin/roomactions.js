@@ -11,6 +11,15 @@ import { InviteDialog } from '../shared/invites.js';
 import { parseLocation } from '../shared/ui.js';
 import { confirmDialog } from '../shared/widgets.js';
 
+const GUEST_RETURNS = 'This guest can come back with the same invite or password. To prevent that, revoke the invite under Invite, or lock the room or change its password under Settings.';
+
+/** Says how the user of a session can come back after a kick. @param {API.Session} session */
+function returnText({ identity, claimed, expires }) {
+  if (claimed) return GUEST_RETURNS;
+  if (!identity) return 'It has no identity, so it reconnects by itself. To prevent that, lock the room or make it private under Settings.';
+  return expires ? 'Its user can come back with another token. To prevent that, choose Revoke.' : 'Its key keeps working, so it can reconnect. To prevent that, choose Revoke.';
+}
+
 const ITEM_NAMES = { keys: 'stream key', sources: 'camera', destinations: 'destination' };
 
 /**
@@ -21,8 +30,8 @@ const ITEM_NAMES = { keys: 'stream key', sources: 'camera', destinations: 'desti
  * @property {(change: API.RoomChange) => Promise<void>} change
  * @property {(publication: string) => Promise<Blob>} thumbnail
  * @property {(publication: string, muted: {audio: boolean, video: boolean}) => Promise<void>} mute
- * @property {(session: string, label: string) => Promise<void>} kick
- * @property {(identity: string, label: string) => Promise<void>} revoke
+ * @property {(session: API.Session, label: string) => Promise<void>} kick
+ * @property {(session: API.Session, label: string) => Promise<void>} revoke
  * @property {(base: string, viewOnly?: boolean) => Promise<void>} invite without viewOnly, the user chooses
  * @property {(room: API.Room) => void} links
  * @property {() => Promise<void>} edit
@@ -44,7 +53,8 @@ export function roomActions(page, dialogs, room) {
     const title = await api.title(room);
     return title === room ? room : `${title} (${room})`;
   };
-  return {
+  /** @type {Actions} */
+  const actions = {
     change: (change) => run(() => api.change(room, change)),
     end: async () => {
       const effect = 'Everyone is disconnected, and a recording stops. The room keeps its settings, invites and stored video.';
@@ -62,13 +72,17 @@ export function roomActions(page, dialogs, room) {
     thumbnail: (publication) => api.thumbnail(room, publication),
     mute: (publication, muted) => run(() => api.mute(room, publication, muted)),
     kick: async (session, label) => {
-      if (await confirmDialog(`Kick ${label}?`, 'The session ends at once. A room token that it used cannot be used to rejoin.', 'Kick')) await run(() => api.kick(room, session));
+      if (await confirmDialog(`Kick ${label}?`, `The session ends at once. ${returnText(session)}`, 'Kick')) await run(() => api.kick(room, session.id));
     },
-    revoke: async (identity, label) => {
+    revoke: (session, label) => run(async () => {
+      const { identity = '', claimed } = session;
+      const key = claimed ? undefined : (await api.streamKeys(room)).items.find((other) => other.identity === identity);
+      if (key) return actions.deleteItem('keys', key.id, key.name || 'Unnamed key', 'This encoder uses it, and its stream ends at once.');
       const effect = `Every session of the identity “${identity}” in this room ends, and its present tokens stop working here. You can undo that under Revocations.`;
-      const warning = mayBeOwn({ identity }, page.me) ? ` ${OWN_WARNING}` : '';
-      if (await confirmDialog(`Revoke the access of ${label}?`, effect + warning, 'Revoke')) await run(() => revoke(api, { identity, room }));
-    },
+      const warning = mayBeOwn({ identity }, page.me) ? OWN_WARNING : '';
+      const text = [effect, claimed && GUEST_RETURNS, warning].filter(Boolean).join(' ');
+      if (await confirmDialog(`Revoke the access of ${label}?`, text, 'Revoke')) await revoke(api, { identity, room }, claimed ? GUEST_RETURNS : '');
+    }),
     invite: (base, viewOnly = false) => run(async () => {
       const [{ room: settings }, status] = await Promise.all([api.room(room), loadStatus(api, room)]);
       const kind = kindOf(settings, status);
@@ -93,4 +107,5 @@ export function roomActions(page, dialogs, room) {
       if (await confirmDialog(`Delete the ${ITEM_NAMES[kind]} “${label}”?`, effect, 'Delete')) await run(() => api.deleteItem(room, kind, id), `Deleted ${label}.`);
     },
   };
+  return actions;
 }

@@ -38,6 +38,7 @@ export class RoomDetails {
     const byHLS = (room.audience ?? room.viewers) - room.viewers;
     show(find(this.#element, '.hls-viewers'), byHLS > 0);
     setText(find(this.#element, '.hls-viewers .name'), `${count(byHLS, 'viewer')} by HLS`);
+    show(find(this.#element, '.rewound'), Boolean(room.dvr?.viewers));
     show(find(this.#element, '.none-there'), sessions.length === 0 && byHLS === 0);
     for (const button of this.#element.querySelectorAll('button')) {
       if (button.matches('.kick')) restrict(button, missingGrant(grants, 'moderate'));
@@ -48,8 +49,8 @@ export class RoomDetails {
   #createSessionRow(id, item) {
     const row = cloneTemplate('session-template');
     row.dataset.session = id;
-    onClick(find(row, '.kick'), () => this.#actions.kick(id, sessionLabel(item())));
-    onClick(find(row, '.revoke'), () => this.#actions.revoke(item().identity ?? '', sessionLabel(item())));
+    onClick(find(row, '.kick'), () => this.#actions.kick(item(), sessionLabel(item())));
+    onClick(find(row, '.revoke'), () => this.#actions.revoke(item(), sessionLabel(item())));
     return row;
   }
 }

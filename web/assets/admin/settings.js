@@ -55,7 +55,9 @@ export function difference(from, to) {
 export function merge(base, edited, latest) {
   const kept = latest.members.filter((member) => edited.members.includes(member) || !base.members.includes(member));
   const added = edited.members.filter((member) => !base.members.includes(member));
-  return { ...latest, ...difference(base, edited), members: [...new Set([...kept, ...added])] };
+  const edits = difference(base, edited);
+  const access = 'password' in edits ? { public: edited.public, listed: edited.public && (edits.listed ?? latest.listed) } : {}; // who can watch is one choice
+  return { ...latest, ...edits, ...access, members: [...new Set([...kept, ...added])] };
 }
 
 /** @param {Settings[keyof Settings]} value */

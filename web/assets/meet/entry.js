@@ -101,7 +101,7 @@ export class Entry {
   showError(error, password) {
     const { credentials } = this.#meeting;
     const problem = error instanceof Problem ? error : new Problem({ status: 400, title: 'Joining failed.', detail: error instanceof Error ? error.message : '' });
-    let notice = noticeForJoin(problem, password !== '', credentials.invite !== '');
+    let notice = noticeForJoin(problem, password !== '', credentials.invite !== '', credentials.token !== '');
     if (problem.problem === 'join-refused') {
       if (this.#hadBadInvite && !password) notice = { ...notice, title: BAD_INVITE.title, detail: BAD_INVITE.detail };
       this.#hadBadInvite ||= credentials.invite !== '';

@@ -47,7 +47,7 @@ export function offerHand(meeting) {
     drawButton('hand', raised, raised ? 'Lower hand' : 'Raise hand');
     const others = raisedHands(call.participants).filter(({ local }) => !local);
     const newest = others.findLast(({ id }) => before && !before.has(id));
-    if (newest) toast('hands', `${newest.name} raised a hand.`);
+    if (newest) toast('hands', `${newest.name} raised a hand.${newest.canPublish ? '' : ' To speak, they need an invite that is not view only.'}`);
     if (others.length === 0) dismiss('hands');
     before = new Set(others.map(({ id }) => id));
   });

@@ -69,7 +69,7 @@ async function openLobby() {
   try {
     const { grants = [], token, name } = await entry.expectedAccess();
     if (name) lobby.suggestName(name);
-    if (token && grants.includes('subscribe')) meeting.loadInfo(token); // the gateway limits failed requests
+    if (token && (grants.includes('subscribe') || grants.includes('publish'))) meeting.loadInfo(token); // the gateway limits failed requests
     if (document.body.dataset.phase !== 'lobby') return false;
     await setViewOnly(grants.includes('subscribe') && !grants.includes('publish'));
     return true;
@@ -105,7 +105,7 @@ function startCall(call) {
   setPhase('call');
   setStatus('Connecting', 'quiet');
   meeting.start(call);
-  if (call.grants.includes('subscribe')) meeting.loadInfo(internals()?.token ?? '');
+  meeting.loadInfo(internals()?.token ?? '');
   /** @type {readonly string[]} */
   let grants = [];
   const applyGrants = () => {

@@ -63,7 +63,7 @@ export class Meeting extends EventTarget {
     return this.credentials.userToken;
   }
 
-  /** Shows the room's title in place of its name, if it has one, and learns whether its past is stored. @param {string} token may subscribe */
+  /** Shows the room's title in place of its name, if it has one, and learns whether its past is stored. @param {string} token may publish or subscribe */
   async loadInfo(token) {
     if (this.dialing) return;
     this.#info ??= new InfoReader(this.base, this.room);

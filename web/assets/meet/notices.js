@@ -10,6 +10,7 @@ export const NOUN = globalThis.document?.body.classList.contains('dialing') ? 'c
 /** @type {Record<string, import('../client/problem.js').Notice>} */
 export const NOTICES = {
   left: { title: `You left the ${NOUN}.`, detail: '', next: '' },
+  otherTab: { title: 'The meeting continues in another tab.', detail: '', next: 'To continue here, join again.' },
   locked: { title: 'The room is locked.', detail: 'It does not accept new participants at the moment.', next: 'Ask a moderator to unlock it, then try again.' },
   password: { title: 'This room needs an invite or a password.', detail: '', next: 'Ask the host for an invite link, or enter the password if you have one.' },
   reserved: { title: 'This identity belongs to a member.', detail: '', next: 'Enter that member’s token, or remove “identity” from the address.' },
@@ -22,6 +23,7 @@ export const NOTICES = {
     next: 'This page keeps trying. The room’s administrator can raise “max_publications”.',
   },
   sendOnly: { title: 'You cannot see or hear the others.', detail: 'That requires the “subscribe” grant.', next: '' },
+  token: { title: 'Your token does not allow you to join.', detail: 'It is for another room, or has neither “publish” nor “subscribe”.', next: 'Ask for another token or an invite link, or enter the password if the room has one.' },
   wrong: { title: 'You cannot join this room.', detail: 'The password is wrong, or you do not have access to the room.', next: 'Check the password and try again.' },
 };
 
@@ -41,13 +43,15 @@ export function noticeForWaiting({ problem, status }) {
  * @param {import('../client/problem.js').Problem} problem
  * @param {boolean} sentPassword whether a password was sent
  * @param {boolean} [sentInvite] whether an invite was sent
+ * @param {boolean} [sentToken] whether the user's own token was sent
  * @returns {import('../client/problem.js').Notice & {askPassword: boolean}}
  */
-export function noticeForJoin(problem, sentPassword, sentInvite = false) {
+export function noticeForJoin(problem, sentPassword, sentInvite = false, sentToken = false) {
   if (problem.problem === 'identity-reserved') return { ...NOTICES.reserved, askPassword: false };
   if (problem.problem === 'join-refused' && sentInvite) return { ...BAD_INVITE, askPassword: false };
   if (problem.problem === 'room-locked') return { ...NOTICES.locked, askPassword: false };
   const lacksAccess = [401, 403].includes(problem.status) && ['join-refused', 'unauthorized', ''].includes(problem.problem);
+  if (lacksAccess && sentToken && !sentPassword) return { ...NOTICES.token, askPassword: true };
   if (lacksAccess) return { ...(sentPassword ? NOTICES.wrong : NOTICES.password), askPassword: true };
   const notice = noticeFor(problem, 'join', problem.status === 429 ? 'Wait a minute, then try again.' : 'Try again.');
   return { ...notice, askToken: false, askPassword: Boolean(notice.askToken) || (sentPassword && problem.status === 429) };

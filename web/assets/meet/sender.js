@@ -11,6 +11,7 @@ import { secondsText } from '../client/format.js';
 import { NONE, canShareScreen } from '../shared/capture.js';
 import { streamOf } from '../shared/deviceview.js';
 import { noticeText } from '../shared/refusals.js';
+import { SoleTab } from '../shared/soletab.js';
 import { $, show } from '../shared/ui.js';
 
 /** The track of each device, and what the user is told when a moderator mutes it and lifts the mute. */
@@ -28,8 +29,9 @@ export class Sender {
   #warning = '';
   /** Whether the camera's publication has had video. It then keeps it, because recordings would hold the last picture. */
   #sendsVideo = false;
-  /** @type {object | null} the failure of a device that was last shown */
-  #shownFailure = null;
+  /** The text about a device that was last shown. */
+  #shownFailure = '';
+  #soleTab = new SoleTab(() => { if (this.#meeting.call && !this.#meeting.dialing) this.#meeting.end(NOTICES.otherTab); });
 
   /** @param {import('./meeting.js').Meeting} meeting */
   constructor(meeting) {
@@ -80,10 +82,12 @@ export class Sender {
     const isDismissed = ['NotAllowedError', 'ended'].includes(screen.failure?.cause ?? '');
     const ownFailure = failedDevice(devices)?.failure;
     const failure = (call && (ownFailure ?? (isDismissed ? null : screen.failure))) ?? null;
-    if (failure === this.#shownFailure) return;
-    this.#shownFailure = failure;
-    if (!failure) dismiss('device');
-    else toast('device', noticeText(failure.notice), { actions: ownFailure ? [toastButton('Try again', async () => retryDevice(devices))] : [] });
+    const titles = OWN_DEVICES.flatMap((name) => devices[name].failure?.notice.title ?? []);
+    const text = failure ? noticeText({ ...failure.notice, title: titles.join(' ') || failure.notice.title }) : '';
+    if (text === this.#shownFailure) return;
+    this.#shownFailure = text;
+    if (!text) dismiss('device');
+    else toast('device', text, { actions: ownFailure ? [toastButton('Try again', async () => retryDevice(devices))] : [] });
   }
 
   /** Shows the gateway's warning about the user's publication. @param {string} warning '' for none */
@@ -113,6 +117,8 @@ export class Sender {
   /** @param {PublishingChange} change */
   #onPublishing({ source: which, state, notice, error, retryMs }) {
     const full = error?.problem === 'room-full';
+    const { call, room } = this.#meeting;
+    if (call && state === 'connected' && which === 'camera') this.#soleTab.hold(room, call.participants[0].identity);
     if (state === 'connected') showWarning(this.#meeting.call?.grants.includes('subscribe') === false ? NOTICES.sendOnly : null);
     else if (state === 'interrupted') showWarning({ title: 'Your connection is interrupted.', detail: 'Reconnecting.' });
     else if (full && which === 'screen') {

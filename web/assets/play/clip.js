@@ -5,13 +5,15 @@
  */
 /** @import { Range } from '../client/player/pastplayer.js' */
 import { pageLink } from '../shared/links.js';
-import { asProblem, problemOf } from '../client/problem.js';
+import { asProblem } from '../client/problem.js';
+import { request } from '../client/request.js';
 import { clockText } from '../shared/recordingformat.js';
 import { dateText, fieldValues, parseClock, startOfDay, timeOfFields, timeText } from './times.js';
 import { $, $button, $input, copyOnClick, createElement, parseLocation, setText, show } from '../shared/ui.js';
 import { onClick } from '../shared/widgets.js';
 
 const DEFAULT_MS = 30000;
+const DOWNLOAD_CHECK_MS = 20000; // the node may have to ask its object store
 const FIELD_STEP_MS = 1000;
 const HINT = 'Anyone who may rewind this room can play the clip.';
 
@@ -147,8 +149,7 @@ export class ClipPanel {
     const { from, to } = this.#stored;
     const href = await this.#player.clipURL(new Date(from), new Date(to));
     // The browser would report a refusal only in its list of downloads, and without the reason.
-    const response = await fetch(href, { method: 'HEAD', credentials: 'omit' });
-    if (!response.ok) throw await problemOf(response);
+    const response = await request(href, '', { method: 'HEAD', timeoutMs: DOWNLOAD_CHECK_MS });
     Object.assign(createElement('a'), { href, download: '' }).click();
     const rest = Date.parse(response.headers.get('Sluice-Rest')?.split('/')[0] ?? '');
     if (!rest) return;

@@ -34,6 +34,8 @@ import { PlayerStatus, showLinkFault } from './status.js';
 import { $, $input, find, parseLocation, setText, setTitle, show } from '../shared/ui.js';
 
 const PRIVATE = { title: 'This stream is not available.', detail: 'It is private, it does not exist, or the link has expired.' };
+/** An embed has no form, so it asks again in case the room has become public. The node limits failed requests. */
+const PRIVATE_RETRY_MS = 30000;
 
 const embedded = /\/embed\/[^/]+$/.test(location.pathname);
 const { base, room, query } = parseLocation(embedded ? 'embed' : 'play');
@@ -67,6 +69,7 @@ const player = new (embedded ? Player : ResumingPlayer)({
 });
 const { diagnostics } = player;
 let connected = false;
+let privateRetry = 0;
 let hasTimeline = false; // its controls are loaded only for a room with a stored past
 const stats = new PlayerStats(diagnostics);
 const status = new PlayerStatus(player);
@@ -111,6 +114,7 @@ function onTimeline() {
 function onState() {
   const { state, notice, error } = player;
   const wasConnected = connected;
+  clearTimeout(privateRetry);
   connected = diagnostics.state === 'connected';
   drawMode();
   if ((connected && !wasConnected) || state === 'waiting') {
@@ -127,6 +131,7 @@ function onState() {
   firstRejection = undefined;
   status.showRefusal(embedded && notice?.askToken ? PRIVATE : refusal);
   if (notice?.askToken) playerRoom?.then((inRoom) => inRoom.leave());
+  if (embedded && error?.problem === 'unauthorized') privateRetry = window.setTimeout(() => player.play(), PRIVATE_RETRY_MS);
 }
 
 /**

@@ -148,7 +148,7 @@ export class Timeline {
   #draw() {
     const { behind, position, state } = this.#player;
     const spans = this.#spans;
-    const isLive = !behind && state !== 'waiting' && state !== 'paused';
+    const isLive = !behind && !['waiting', 'paused', 'failed'].includes(state);
     show($('past'), spans.length > 0 || behind);
     for (const id of ['position', 'seek-bar', 'open-date']) show($(id), spans.length > 0);
     show($('speed'), behind);

@@ -20,6 +20,7 @@ import { Credentials, spareKey } from '../shared/credentials.js';
 import { followLevel, streamOf } from '../shared/deviceview.js';
 import { InviteDialog, canInvite } from '../shared/invites.js';
 import { pageLink } from '../shared/links.js';
+import { SoleTab } from '../shared/soletab.js';
 import { $, $input, $select, NAME, copyOnClick, find, parseLocation, setText, setTitle, show } from '../shared/ui.js';
 import { onSingleClick } from '../shared/widgets.js';
 import { PublisherRoom } from './room.js';
@@ -28,12 +29,15 @@ import { drawStats, measure } from './stats.js';
 import { SCREEN_SOUND, choose, draw, failedDevice } from './view.js';
 
 const STATS_MS = 1000;
+const MAIN = 'main'; // the publication of a publisher that names none
+const TAKEN = { title: 'Another tab is on air in place of this one.', detail: '', next: 'To send from here, go live again.' };
 
 const { base, room, query } = parseLocation('publish');
 const credentials = new Credentials(`publish:${room}`);
 const fromAdmin = [credentials.adminToken, spareKey(room).value || credentials.adminToken];
 const access = new Access(base, room, credentials, credentials.token || credentials.invite ? [] : fromAdmin);
-const inRoom = new PublisherRoom(base, room);
+const inRoom = new PublisherRoom(base, room, update);
+const soleTab = new SoleTab(onTakenByTab);
 const api = new AdminAPI(base, () => credentials.userToken);
 const source = sourceInLink();
 const { devices } = source;
@@ -124,7 +128,15 @@ function update() {
   const connection = publisher?.diagnostics.state ?? 'idle';
   const phase = isRunning() && connection === 'idle' ? 'connecting' : connection;
   if (publisher) publisher.diagnostics.facts.state = phase;
-  draw({ source, phase, isRunning: isRunning(), sendsVideo, warning });
+  const mute = isRunning() ? inRoom.noticeOfMute(publicationName() || MAIN) : null;
+  draw({ source, phase, isRunning: isRunning(), sendsVideo, warning: warning ?? mute });
+}
+
+function onTakenByTab() {
+  if (!isRunning()) return;
+  publisher?.close();
+  warning = TAKEN;
+  update();
 }
 
 /** @param {Publisher} current */
@@ -139,7 +151,10 @@ function onState(current) {
     show($('link-note'), Boolean(latestToken || credentials.invite)); // a room that anyone may publish to is not private
     drawInvite();
   }
-  if (state === 'live') inRoom.enter(latestToken);
+  if (state === 'live') {
+    inRoom.enter(latestToken);
+    soleTab.hold(room, publicationName() || MAIN);
+  }
   if (state !== 'connecting') warning = notice; // the reason for a retry stays during the attempt
   update();
 }

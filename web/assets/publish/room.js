@@ -29,6 +29,7 @@ export class PublisherRoom {
   #info;
   #events;
   #chat;
+  #onPublications;
   #room = emptyRoom();
   #token = '';
   #entered = false;
@@ -36,8 +37,9 @@ export class PublisherRoom {
   #me = null;
   audience = 0;
 
-  /** @param {string} base @param {string} room */
-  constructor(base, room) {
+  /** @param {string} base @param {string} room @param {() => void} onPublications called when they may have changed */
+  constructor(base, room, onPublications) {
+    this.#onPublications = onPublications;
     const url = `${base}v1/rooms/${encodeURIComponent(room)}`;
     this.#name = room;
     this.#api = new AdminAPI(base, () => this.#token);
@@ -65,6 +67,13 @@ export class PublisherRoom {
     if (info?.title) setText($('room'), info.title);
   }
 
+  /** @param {string} name of a publication @returns {import('../client/problem.js').Notice | null} null unless a moderator has muted it */
+  noticeOfMute(name) {
+    const muted = this.#room.publications.find(({ publication }) => publication === name)?.muted;
+    const parts = [muted?.video && 'picture', muted?.audio && 'sound'].filter(Boolean).join(' and ');
+    return parts ? { title: `A moderator has muted your ${parts}.`, detail: 'Viewers do not receive that.', next: 'Ask the moderator to lift the mute.' } : null;
+  }
+
   #leave() {
     this.#events.stop();
     this.#room = emptyRoom();
@@ -82,6 +91,7 @@ export class PublisherRoom {
       this.#leave();
       return;
     }
+    if (this.#room.publications !== before.publications) this.#onPublications();
     if (event.type === 'snapshot' || 'audience' in event.data) this.audience = /** @type {{audience?: number}} */ (event.data).audience ?? 0;
     if (event.type === 'snapshot') this.#chat.enable(Boolean(this.#me?.name), !before.known);
     if (this.#room.messages !== before.messages) this.#chat.update(this.#room, !before.known);

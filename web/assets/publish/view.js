@@ -102,6 +102,8 @@ function drawPicture(state) {
   $('preview').dataset.kind = source.kind;
   show($('placeholder'), !track);
   writeNotice('notice', explainsPicture ? news : placeholderOf(state));
+  const retryHadFocus = [$('retry-media'), $('retry-device')].some((button) => button === document.activeElement);
+  if (retryHadFocus && !failed) $('mute-cam').focus();
   show($('retry-media'), explainsPicture && failed !== undefined);
   show($('device-line'), news !== null && !explainsPicture);
   writeNotice('device', explainsPicture ? null : news);

@@ -36,6 +36,7 @@ const linkSecret = () => new URLSearchParams(location.hash.slice(1)).get('link')
 let recordings = [];
 /** The ID of the recording that the link asks to play, until the list has loaded. */
 let linkedID = query.get('play');
+let isLinkedMissing = false;
 /** @type {API.Me | null} */
 let me = null;
 /** Whether the token was refused the list of all recordings. */
@@ -138,8 +139,10 @@ function draw(chosen) {
 function drawList({ items, unreachable }) {
   recordings = items;
   const partial = unreachable.length > 0;
-  showMessage($('trouble'), partial ? `Recordings may be missing here: no response from ${unreachable.join(', ')}.` : '');
   const linked = items.find((r) => r.id === linkedID);
+  isLinkedMissing ||= Boolean(linkedID) && !linked;
+  const missing = isLinkedMissing ? 'The recording of your link is not here. It may have been deleted.' : '';
+  showMessage($('trouble'), partial ? `Recordings may be missing here: no response from ${unreachable.join(', ')}.` : missing);
   linkedID = null;
   if (linked) {
     view.draw(linked);

@@ -75,7 +75,8 @@ export class Access extends EventTarget {
 
   async #join() {
     // A publisher that reloads needs the same identity and its last room token to get its publication name back.
-    const identity = new TabValue('sluice.guest');
+    // Another invite gets another identity, because this one may be revoked.
+    const identity = new TabValue(`sluice.guest:${this.#invite.slice(-6)}`);
     identity.value ||= guestIdentity();
     const previous = new TabValue(`sluice.token:guest:${this.#room}`);
     const membership = new Membership({ base: this.#base, room: this.#room, identity: identity.value, invite: this.#invite, previous: previous.value });

@@ -224,7 +224,9 @@ export class AdminAPI {
     try {
       return await request(new URL(path, this.#base), this.#token(), { method, body, headers: { Accept: 'application/json', ...headers }, timeoutMs });
     } catch (error) {
-      throw method !== 'GET' && asProblem(error).status === 0 ? new Problem({ status: 0, name: 'unconfirmed' }) : error;
+      const { status, problem } = asProblem(error);
+      const isUnanswered = status === 0 || (problem === '' && [502, 504].includes(status)); // the latter by a proxy
+      throw method !== 'GET' && isUnanswered ? new Problem({ status: 0, name: 'unconfirmed' }) : error;
     }
   }
 }

@@ -15,6 +15,8 @@ export class Devices extends EventTarget {
   /** @type {Set<string>} */
   #paused;
   #stored;
+  /** @type {Record<string, Setting | null> | null} the two halves of one open request; a camera that hangs holds up the microphone */
+  #joint = null;
   /** @type {BlackVideo | null} */
   #black = null;
   /** @type {RepeatedVideo | null} */
@@ -59,7 +61,9 @@ export class Devices extends EventTarget {
     for (const name of names) this.#inUse.add(name);
     const closed = names.map((name) => this[name]).filter(({ name, track, setting }) => !track && this.#needsTrack(name, setting));
     const together = closed.length > 1 ? capture(Object.fromEntries(closed.map(({ name, setting }) => [name, setting]))) : undefined;
+    together?.finally(() => { this.#joint = null; }).catch(() => {}); // the devices report a failure
     const results = closed.map((device) => device.open(device.setting, together));
+    if (together) this.#joint = { camera: this.camera.requested, microphone: this.microphone.requested };
     this.#onChange();
     return this.#listAfter(results);
   }
@@ -161,7 +165,12 @@ export class Devices extends EventTarget {
   }
 
   #onChange() {
-    const { microphone, screen } = this;
+    const { camera, microphone, screen } = this;
+    const waitsInVain = this.#joint && camera.requested !== this.#joint.camera && microphone.requested === this.#joint.microphone;
+    if (waitsInVain && microphone.requested) {
+      this.#joint = null;
+      microphone.open(microphone.requested);
+    }
     if (microphone.track) microphone.track.enabled = !this.isPaused('microphone');
     if ((this.#repeated?.source ?? null) !== screen.track) {
       this.#repeated?.stop();

@@ -116,17 +116,21 @@ export class SecretDialog {
 
   /** Applies a change, if there is one, and reloads the list. @param {() => Promise<void>} [change] */
   async #update(change) {
+    /** @param {unknown} error */
+    const showProblem = (error) => {
+      setText(this.#problem, problemText(error));
+      show(this.#problem, true);
+    };
     show(this.#problem, false);
+    await change?.().catch(showProblem); // it may have taken effect all the same
     try {
-      await change?.();
       const secrets = await this.#options.list();
       const heading = `${secrets.length ? 'Active' : 'No active'} ${this.#options.noun.toLowerCase()}s`;
       const hadFocus = this.#list.contains(document.activeElement);
       this.#list.replaceChildren(createElement('h3', 'muted small', heading), ...secrets.map((secret) => this.#row(secret)));
       if (hadFocus) this.#done.focus();
     } catch (error) {
-      setText(this.#problem, problemText(error));
-      show(this.#problem, true);
+      showProblem(error);
     }
   }
 

@@ -62,7 +62,7 @@ const ACTION_REFUSALS = {
 
   // Calls.
   'calls-need-authentication': ['This gateway cannot ring people.', 'It has no authentication, so nobody has an identity.'],
-  'identity-required': ['This token does not name a user.', '', 'Sign in with a personal token.'],
+  'identity-required': ['This token does not name a user.', '', 'Sign in with a personal token. The operator creates one with “sluice token --call”.'],
   'call-not-found': ['This call no longer exists.', '', 'Call again.'],
   'call-refused': ['You may not call this person.', '', 'Check the identity, or ask for a token that allows it.'],
   'call-forbidden': ['Only the other side of the call can do this.', ''],

@@ -2,6 +2,7 @@
  * The form that makes a wall's link, for /wall without rooms.
  * @module
  */
+import { persist } from '../client/request.js';
 import { AdminAPI } from '../shared/adminapi.js';
 import { $, $input, createElement, show } from '../shared/ui.js';
 import { splitList } from './link.js';
@@ -23,10 +24,11 @@ export async function showChooser(base, token) {
 
 /**
  * @param {string} base @param {string} path @param {string} token
- * @returns {Promise<{name: string, title?: string}[] | null>} null on any failure
+ * @returns {Promise<{name: string, title?: string}[] | null>} null after a refusal
  */
 function listRooms(base, path, token) {
-  return new AdminAPI(base, () => token).pages(`${path}?limit=${MAX_CHOICES}`, MAX_CHOICES).then(({ items }) => items, () => null);
+  const api = new AdminAPI(base, () => token);
+  return persist(() => api.pages(`${path}?limit=${MAX_CHOICES}`, MAX_CHOICES)).then(({ items }) => items, () => null);
 }
 
 /** Returns a checkbox that adds a room to the field of names. @param {{name: string, title?: string}} room */

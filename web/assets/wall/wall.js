@@ -92,7 +92,7 @@ offerTimeline(grid, credentialOf);
 $('token-form').addEventListener('submit', (event) => {
   event.preventDefault();
   useInput($input('token').value);
-  $input('token').value = '';
+  $('token-form', HTMLFormElement).reset();
 });
 grid.addEventListener('change', drawTokenForm);
 for (const room of rooms.values()) room.addEventListener('change', draw);

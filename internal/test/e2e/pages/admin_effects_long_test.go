@@ -4,6 +4,8 @@ package pages_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -107,11 +109,13 @@ func TestE2EAdminErasesUpToATime(t *testing.T) {
 	s.Click(`[data-room=show] .open-room`)
 	s.Click(".erase-dvr")
 	s.WaitText("#erase-detail", "permanently erases")
+	s.set("#erase-to", time.Now().Add(12*time.Hour).Format("2006-01-02T15:04:05"))
+	s.WaitText("#erase-detail", "in the future")
 	s.set("#erase-to", time.UnixMilli(int64(start)+5000).Format("2006-01-02T15:04:05"))
 	s.WaitText("#erase-detail", "Later video stays.")
 	s.audit("erase-before")
 	s.Click("#erase-confirm")
-	s.WaitText("#notice", "Erased the DVR video of show before")
+	s.WaitText("#notice", "show now has no DVR video from before")
 	if lost := s.Number(`Date.parse(`+spans+`[0].from)`) - start; lost < 1000 || lost > 7000 {
 		t.Errorf("got %.0f ms erased, want about 5 s", lost)
 	}
@@ -152,4 +156,56 @@ func TestE2EAdminFetchesWhatItShows(t *testing.T) {
 	}
 	t.Log("the Recordings tab: ", paths)
 	p.audit("all-recordings")
+}
+
+func TestE2EAdminSaysThatARevokedGuestCanReturn(t *testing.T) {
+	s := openProxiedShow(t, `"hls":true`)
+	link := func() string { return "/play/show#invite=" + s.call("POST", "/v1/rooms/show/invites", `{}`).Secret }
+	guest := s.tab(link())
+	guest.Until(harness.IsPlaying)
+	s.Visit("/admin#token=owner-key")
+	s.openDetails("show")
+	s.Click(`.revoke[aria-label*="guest-"]`)
+	s.confirm("can come back with the same invite")
+	s.WaitText("#notice", "1 session ended. This guest can come back")
+	guest.WaitText("#notice-title", "revoked")
+	guest.Visit("/healthz")
+	guest.Visit(link())
+	guest.Until(harness.IsPlaying)
+}
+
+func TestE2EAdminRevokesAnEncoderByDeletingItsKey(t *testing.T) {
+	s := openProxiedShow(t, `"hls":true`)
+	key := s.call("POST", "/v1/rooms/show/keys", `{"name":"Van"}`)
+	harness.KeyedShow{URL: s.node.URL()}.Publish(t, "show/second", key.Secret, 160)
+	s.Visit("/admin#token=owner-key")
+	s.openDetails("show")
+	s.Click(`.revoke[aria-label$="Van"]`)
+	s.confirm("Delete the stream key “Van”")
+	s.Until(`!q('.revoke[aria-label$="Van"]')`)
+}
+
+func TestE2EAdminListsAnInviteThatAProxyDidNotConfirm(t *testing.T) {
+	s := openProxiedShow(t, `"hls":true`)
+	s.Visit("/admin#token=owner-key")
+	s.choose("show", ".invite")
+	s.proxy.intercept("POST", "/invites", func(w http.ResponseWriter, r *http.Request) {
+		s.proxy.node.ServeHTTP(httptest.NewRecorder(), r)
+		w.WriteHeader(http.StatusGatewayTimeout)
+	})
+	s.Click(".invites .primary")
+	s.WaitText(".invites", "may have applied the change")
+	s.WaitText(".invite-list", "Revoke")
+}
+
+func TestE2EAdminKeepsAPasswordOverAnotherTabsChange(t *testing.T) {
+	s := openProxiedShow(t, `"hls":true`)
+	s.Visit("/admin#token=owner-key")
+	s.edit("show")
+	s.set("#room-password", "open sesame")
+	s.call("PATCH", "/v1/rooms/show", `{"public":true}`)
+	s.Click("#room-save")
+	s.WaitText("#room-problem", "with yours on top")
+	s.save()
+	s.checkRoom("show", `{"public":false,"protected":true}`)
 }

@@ -137,7 +137,7 @@ func TestE2EAdminTour(t *testing.T) {
 	p.Until(fmt.Sprintf(`q('#links-dialog [data-path=whip]').value === %q`, n.URL()+"/whip/stage"))
 	p.Click("#links-dialog .primary")
 	p.set("#search", "other")
-	p.WaitText("#empty", "No room has “other” in its name.")
+	p.WaitText("#empty", "No room has “other” in its name or title.")
 
 	p.Click("[data-view=nodes]")
 	p.WaitText(".node .state", "Up")

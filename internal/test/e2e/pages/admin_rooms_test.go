@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp/kb"
 	"github.com/goccy/go-yaml"
 
 	"github.com/sluicemedia/sluice/gateway"
@@ -88,22 +89,24 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	p := openAdmin(t, startAdminNode(t).URL()+"/admin#token=owner-key")
 	p.Click("#new-room")
 	var fields []string
-	p.Run(`[...new Set([...q('#room-form').elements].map((e) => e.name).filter(Boolean))].sort()`, &fields)
+	p.Run(`[...new Set([...q('#room-form').elements].map((e) => e.name.replace('access', 'public')).filter(Boolean))].sort()`, &fields)
 	if want := writableRoomFields(t); !slices.Equal(fields, want) {
 		t.Errorf("the editor has the fields %v, want %v", fields, want)
 	}
 	p.inspect("new-room")
 	toggle := func() {
-		for _, box := range []string{"public", "locked", "wait", "record", "transcode", "hls", "rtsp", "listed"} {
+		for _, box := range []string{"locked", "wait", "record", "transcode", "hls", "rtsp", "listed"} {
 			p.Click("#room-" + box)
 		}
 	}
+	p.set("#room-password", "open sesame")
+	p.Click("#room-public")
 	toggle()
 	p.Click("[name=guests][value=publish]")
 	p.set("#room-mix", "pip")
 	for field, value := range map[string]string{
 		"program-audio": "desk", "backup": "spare", "mix-name": "both", "mix-height": "360", "mix-sources": "slides, camera-2",
-		"name": "stage", "password": "open sesame", "members": "ben\n ann \n\nben", "proof": "name", "conflict": "replace", "latency": "smooth",
+		"name": "stage", "members": "ben\n ann \n\nben", "proof": "name", "conflict": "replace", "latency": "smooth",
 		"program": "camera-2", "max-viewers": "500", "max-publications": "4", "history": "0", "label": "Main stage", "poster": "https://example.org/a.jpg",
 	} {
 		p.set("#room-"+field, value)
@@ -134,7 +137,7 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 
 	p.edit("stage")
 	toggle()
-	p.Click("#room-no-password")
+	p.Click("#room-private")
 	p.Click(`[name=guests][value="publish,subscribe"]`)
 	p.set("#room-conflict", "reject")
 	for _, field := range []string{"members", "proof", "program", "program-audio", "backup", "mix", "max-viewers", "max-publications", "history"} {
@@ -200,7 +203,7 @@ func TestE2EAdminEditorKeepsInput(t *testing.T) {
 	p.checkRoom("stage", `{"members":["ben","carl","dora"],"max_viewers":11}`)
 
 	p.edit("open")
-	p.Click("#room-public")
+	p.Click("#room-private")
 	p.Click("#room-wait")
 	p.Click("#room-save")
 	p.WaitText("#room-problem", "--public-rooms")
@@ -223,7 +226,7 @@ func TestE2EAdminSearch(t *testing.T) {
 	fixture.CreateNumberedRooms(t, n, 0, 1100)
 	p := openAdmin(t, n.URL()+"/admin")
 	const names = `[...document.querySelectorAll('.admin-room')].map((room) => room.dataset.room)`
-	p.Until(names + `.length === 100 && q('#room-figures dd').innerText === '1000+' && q('#sign-out').hidden`)
+	p.Until(names + `.length === 100 && q('#room-figures dd').innerText === '1100' && q('#sign-out').hidden`)
 	p.Click("#more-rooms")
 	p.Until(names + `.length === 200`)
 
@@ -232,7 +235,7 @@ func TestE2EAdminSearch(t *testing.T) {
 	p.Until(names + `.join() === 'r1090,r1091,r1092,r1093,r1094,r1095,r1096,r1097,r1098,r1099' && q('#more-rooms').hidden && location.search === '?search=R109'`)
 	p.inspect("search")
 	p.set("#search", hostileText)
-	p.WaitText("#empty", "No room has “"+hostileText+"” in its name.")
+	p.WaitText("#empty", "No room has “"+hostileText+"” in its name or title.")
 	p.checkClean()
 
 	p.Visit(n.URL() + "/admin?search=1050")
@@ -318,7 +321,7 @@ func TestE2EAdminByKeyboard(t *testing.T) {
 	p.tabTo("#new-room")
 	p.Type(keyEnter)
 	p.Until(`document.activeElement === q('#room-name')`)
-	p.Type("stage" + keyTab + " " + keyEnter)
+	p.Type("stage" + keyTab + kb.ArrowDown + kb.ArrowDown + keyEnter)
 	p.WaitText("[data-room=stage] .public", "Public")
 	p.Until(`document.activeElement === q('#new-room')`)
 

@@ -123,3 +123,24 @@ func TestE2EPagesExplainADeniedCamera(t *testing.T) {
 		})
 	}
 }
+
+func TestE2EMicrophoneOpensWithoutAHangingCamera(t *testing.T) {
+	s := onAir(t, meetPage)
+	s.Click("#leave")
+	s.perform(`rig.faults.front = 'hang'`, 0)
+	s.Click("#rejoin")
+	s.WaitText("#notice-title", "Waiting for the camera.")
+	s.Click("#lobby-camera")
+	s.Click("#join")
+	s.want("/desk")
+	s.perform(`rig.repair()`, 0)
+	s.want("/desk")
+}
+
+func TestE2EPublishShowsAModeratorsMute(t *testing.T) {
+	s := onAir(t, publishPage)
+	s.call("PATCH", "/v1/rooms/studio/publications/main", `{"muted":{"audio":true}}`)
+	s.WaitText("#trouble", "A moderator has muted your sound.")
+	s.call("PATCH", "/v1/rooms/studio/publications/main", `{"muted":{"audio":false}}`)
+	s.Until(`q('#trouble').hidden`)
+}

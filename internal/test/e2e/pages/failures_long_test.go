@@ -73,7 +73,7 @@ func TestE2EKickedViewerLearnsThatThePasswordStillWorks(t *testing.T) {
 }
 
 func TestE2EParticipantReloadsInALockedRoom(t *testing.T) {
-	s := openProxiedShow(t, withGuests)
+	s := openProxiedShow(t, withGuests+`,"hls":true,"dvr":{"keep":600}`)
 	host := s.tab("/meet/show?name=Host&auto=1&" + harness.NoMedia + "#token=owner-key")
 	host.Until(inMeeting)
 	s.Visit("/meet/show?name=Ann&" + harness.TinyCamera)
@@ -85,6 +85,7 @@ func TestE2EParticipantReloadsInALockedRoom(t *testing.T) {
 	host.Until(`sluice.call.room.participants.length === 1`)
 	s.Click("#join")
 	s.Until(`(q('#password').checkVisibility() && (q('#password').value = 'open sesame', q('#join').click()), ` + inMeeting + `)`)
+	s.WaitText("#recorded", "Recording")
 
 	stranger := s.tab("/meet/show?name=Ann&" + harness.NoMedia)
 	stranger.Click("#join")
@@ -181,20 +182,14 @@ func TestE2EMeetSaysWhyARecordingEnded(t *testing.T) {
 	s.proxy.forwardTo(t, next)
 	s.WaitText("#toasts", "because the node stopped")
 	harness.KeyedShow{URL: next}.Publish(t, "show", "owner-key", 160)
-	s.Until(inMeeting + ` && sluice.call.participants.length === 2`)
+	s.Until(inMeeting + ` && q('.tile:not([data-own=true])')`)
 	record()
 	s.Until(`!q('#toasts').innerText.includes('The recording is ready')`)
 }
 
 func TestE2EDialerExplainsCallsThatCannotRing(t *testing.T) {
 	s := openProxiedShow(t, withGuests)
-	dialer := func(identity string) adminPage {
-		p := s.tab("/call?" + harness.NoMedia + "#token=" + fixture.Mint(t, fixture.ClaimsWith(identity, "*", auth.Call)))
-		p.WaitText("#dial-identity", identity)
-		p.WaitText("#state", "Online")
-		return p
-	}
-	ann := dialer("ann")
+	ann := s.dialer("ann")
 	dial := func(to, want string) {
 		ann.Fill("#dial-to", to)
 		ann.Click("#dial-call")
@@ -202,11 +197,60 @@ func TestE2EDialerExplainsCallsThatCannotRing(t *testing.T) {
 	}
 	dial("ann", "You cannot call yourself.")
 	dial("bob", "they see your call when they return")
-	bob := dialer("bob")
+	bob := s.dialer("bob")
 	bob.WaitText("#contacts", "ann")
 	bob.WaitText("#contacts", "Missed")
 	bob.audit("call-missed")
 	dial("Bob", "Did you mean “bob”")
 	ann.Until(`!q('#contacts').textContent.includes('Bob')`)
 	ann.audit("call-misspelled")
+}
+
+func TestE2EDuplicatedTabTakesOverOnce(t *testing.T) {
+	for _, page := range []struct{ name, onAir, text string }{
+		{"publish", `q('#state')?.textContent === 'On air'`, "Another tab is on air"},
+		{"meet", `window.sluice?.call?.camera?.state === 'connected'`, "continues in another tab"},
+	} {
+		t.Run(page.name, func(t *testing.T) {
+			s := openProxiedShow(t, withGuests)
+			invite := s.call("POST", "/v1/rooms/show/invites", `{}`).Secret
+			s.Visit("/" + page.name + "/show?name=Ann&auto=1&publication=second&" + harness.TinyCamera + "#invite=" + invite)
+			s.Until(page.onAir)
+			var storage string
+			s.Run(`JSON.stringify(sessionStorage)`, &storage)
+			duplicate := s.tab("/healthz")
+			duplicate.Run(`void Object.assign(sessionStorage, `+storage+`)`, nil)
+			duplicate.Visit(s.URL)
+			s.WaitText("body", page.text)
+			duplicate.Until(page.onAir)
+		})
+	}
+}
+
+func TestE2EMeetNamesAMissingGrant(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	s.Visit("/meet/show?name=Ann&" + harness.NoMedia + "#token=" + fixture.Mint(t, fixture.ClaimsWith("ann", "show", auth.Record)))
+	s.Click("#join")
+	s.WaitText("#refusal", "Your token does not allow you to join.")
+}
+
+func TestE2EDialerRingsAgainAfterAFailedAnswer(t *testing.T) {
+	s := openProxiedShow(t, withGuests)
+	ann := s.dialer("ann")
+	bob := s.dialer("bob")
+	ann.Fill("#dial-to", "bob")
+	ann.Click("#dial-call")
+	s.proxy.intercept("POST", "/accept", badGateway)
+	bob.Click("#ring-accept")
+	bob.WaitText("#dial-note", "502")
+	bob.Click("#ring-accept")
+	ann.WaitText("#state", "In the call")
+}
+
+// dialer opens /call in a tab, and waits until the user is online.
+func (s proxiedShow) dialer(identity string) adminPage {
+	p := s.tab("/call?" + harness.NoMedia + "#token=" + fixture.Mint(s.t, fixture.ClaimsWith(identity, "*", auth.Call)))
+	p.WaitText("#dial-identity", identity)
+	p.WaitText("#state", "Online")
+	return p
 }

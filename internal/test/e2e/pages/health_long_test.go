@@ -103,7 +103,7 @@ func TestE2EHealthCardBlamesAViewersLink(t *testing.T) {
 	viewer := s.Watch("/play/show", gatewaytest.PageOptions{Light: true, Via: link})
 	viewer.Until(harness.IsPlaying)
 	link.Downlink(gatewaytest.Impairment{Loss: 0.2})
-	p.WaitText(".room-health .evidence", "1 of 2 viewers")
+	p.WaitText(".room-health .evidence", "1 of 1 viewer")
 	p.SaveScreenshot("health-viewers")
 	link.Downlink(gatewaytest.Impairment{Loss: 0.5}) // more than retransmission hides
 	viewer.WaitText("#stutter", "Use a cable")

@@ -123,6 +123,7 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 	p.Click("#room-save")
 	p.Until(`!q('#room-dialog').open`)
 	p.Click(".invite")
+	p.Click(".invites [type=checkbox]") // asks for more than the room allows
 	invite := p.CreateInvite("meet")
 	p.Until(`!q('[name=publish]')`)
 	p.WaitText(".guests-remedy", "Do both")
@@ -150,7 +151,7 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 		p.WaitText("#view-only", "watch and chat")
 		p.SaveScreenshot("view-only-lobby")
 		watchAndChat(fmt.Sprint("Viewer ", i))
-		p.Until(`!q('#preview').srcObject && q('#camera').length === 1`) // no device was opened or listed
+		p.Until(`!q('#preview').srcObject && [...q('#camera').options].every(({value}) => ['', 'off'].includes(value))`) // no device was opened or listed
 	}
 	p.SaveScreenshot("view-only-call")
 
@@ -158,9 +159,10 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 	p.Run(`sessionStorage.clear()`, nil)
 	p.Visit(s.URL + "/meet/show?" + harness.TinyCamera)
 	p.Until(`q('#preview').videoWidth > 0`)
+	p.Run(`void (window.previewed = q('#preview').srcObject)`, nil)
 	p.Fill("#password", "open sesame")
 	watchAndChat("Eve")
-	p.Until(`q('#preview').srcObject.getTracks().every((track) => track.readyState === 'ended')`)
+	p.Until(`previewed.getTracks().every((track) => track.readyState === 'ended')`)
 
 	p.Visit(embed)
 	p.Until(harness.IsPlaying)

@@ -54,6 +54,8 @@ func TestE2ESmallEmbedFits(t *testing.T) {
 	s.Visit("/embed/show")
 	s.WaitText("#notice", "private")
 	s.checkEmbed("embed-private")
+	s.call("PATCH", "/v1/rooms/show", `{"public":true}`)
+	s.WaitText("#notice-title", "offline")
 }
 
 func TestE2EPlayerLinksToMoments(t *testing.T) {

@@ -65,7 +65,8 @@ func TestE2EAdminShowsAndErasesDVR(t *testing.T) {
 	p.audit("delete-room")
 	p.decline("Recordings stay")
 	p.Click(".erase-dvr")
-	p.confirm("DVR stays on")
+	p.WaitText("#erase-detail", "DVR stays on")
+	p.Click("#erase-confirm")
 	p.WaitText(".room-dvr", "Nothing is stored")
 	p.checkClean()
 }

@@ -88,6 +88,7 @@ func TestE2EAdminStreamKeys(t *testing.T) {
 	for _, protocol := range []string{"WHIP, for OBS 30 and ffmpeg 8 or later", "SRT, for lossy links"} {
 		p.Click(".more-actions")
 		p.Click(".new-key")
+		p.Click("#key-create")
 		p.set("#ready-protocol", protocol)
 		ffmpeg := gatewaytest.FFmpegs(t)[0]
 		if strings.HasPrefix(protocol, "WHIP") {

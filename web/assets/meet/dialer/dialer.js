@@ -10,7 +10,7 @@ import { NOTICES } from '../notices.js';
 import { setPhase, setStatus } from '../status.js';
 import { Contacts } from './contacts.js';
 import { Phone, isOpen } from '../../client/room/index.js';
-import { asProblem } from '../../client/problem.js';
+import { asProblem, isTransient } from '../../client/problem.js';
 import { noticeForAction } from '../../shared/refusals.js';
 import { RecordingList } from './recordings.js';
 import { Ringer } from './ringer.js';
@@ -105,6 +105,7 @@ export class Dialer {
     phone.addEventListener('statechange', () => {
       if (phone.state === 'connected' && phone.identity !== this.#identity) this.#setUser(phone.identity); // the request in signIn has failed
       if (phone.state === 'connected') this.#contacts?.noteMissed(phone.missed);
+      if (phone.state === 'connected' && $('dial-note').dataset.tone === 'bad') showNote(null); // it was about the lost connection
       if (phone.error) {
         this.#contacts = null;
         if (!this.#meeting.call) this.#release();
@@ -246,7 +247,7 @@ export class Dialer {
 
   /** Nothing tells an offline user from a mistyped identity, unless somebody with a similar one is online. @param {readonly string[]} to */
   async #explainUnavailable(to) {
-    const notice = { title: 'Nobody that you called is online.', detail: `If “${to.join('”, “')}” is spelled right, they see your call when they return.` };
+    const notice = { title: 'Nobody that you called is online.', detail: `If “${to.join('”, “')}” is spelled right, they see your call when they return.`, next: to.some((one) => one.includes(' ')) ? 'Separate identities by commas.' : '' };
     showNote(notice);
     const known = this.#contacts?.identities ?? [];
     const similar = to.flatMap((identity) => [identity.toLowerCase(), ...known.filter((other) => other.toLowerCase() === identity.toLowerCase())]);
@@ -271,7 +272,9 @@ export class Dialer {
       room = await this.#phone[how === 'accept' ? how : 'join'](call.id, { name: meeting.name, key: this.#page.key });
     } catch (error) {
       if (this.#own !== own) return;
-      if (asProblem(error).problem === 'call-answered') own.shared = true;
+      const mayAnswerAgain = how === 'accept' && isTransient(asProblem(error));
+      if (mayAnswerAgain) this.#handled.delete(call.id);
+      if (mayAnswerAgain || asProblem(error).problem === 'call-answered') own.shared = true;
       this.#giveUp();
       showError(error);
       return;
