@@ -524,7 +524,7 @@ func (f *fakeGateway) end(w http.ResponseWriter, r *http.Request) {
 	_ = s.pc.Close() // the error is irrelevant
 }
 
-func (f *fakeGateway) rooms(w http.ResponseWriter, _ *http.Request) {
+func (f *fakeGateway) rooms(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	live := len(f.tracks) > 0
 	f.mu.Unlock()
@@ -533,8 +533,10 @@ func (f *fakeGateway) rooms(w http.ResponseWriter, _ *http.Request) {
 		items = append(items,
 			map[string]any{"name": "garden", "live": true, "publications": 1, "viewers": 1},
 			map[string]any{"name": "stage-2.main", "live": true, "publications": 2, "viewers": 1208},
-			map[string]any{"name": "quiet", "live": false},
 		)
+	}
+	if r.URL.Query().Get("live") != "true" {
+		items = append(items, map[string]any{"name": "quiet", "live": false})
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{"items": items, "next": nil}) // as above

@@ -149,8 +149,8 @@ func TestPlayerExplainsUnavailableHLSPlainly(t *testing.T) {
 func TestPlayerTriesBothSpellingsOfOpus(t *testing.T) {
 	p := openTab(t, newBrowser(t), serveHLSPlayer(t, "off")+"/embed/garden?autoplay=0", "favicon")
 	p.until(`window.sluice`)
-	// Only the page's own copy of the module knows that hls.js is off.
-	const plays = `import(document.querySelector('link[href$="/hlsindex.js"]').href).then(({ engineFor }) => engineFor({ codecs: ['avc1.42c01e,%s'] },
+	eval[string](p, `import('/assets/client/options.js').then(({ served }) => (served.hlsjs = 'off'))`)
+	const plays = `import('/assets/client/player/hlsindex.js').then(({ engineFor }) => engineFor({ codecs: ['avc1.42c01e,%s'] },
 		{ canPlayType: (type) => type.includes('mpegurl') || type.includes('%s') })).then(({ engine }) => engine === 'native')`
 	for _, listed := range []string{"opus", "Opus"} {
 		for known, want := range map[string]bool{"opus": true, "Opus": true, "mp4a": false} {

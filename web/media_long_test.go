@@ -205,6 +205,10 @@ func TestPublishNamesAndMutes(t *testing.T) {
 	if link := eval[string](p, "document.querySelector('#play-link').textContent"); link != f.url+"/play/garden?publication=cam-2" {
 		t.Errorf("play link is %q", link)
 	}
+	eval[bool](p, `((add) => (RTCPeerConnection.prototype.addTransceiver = function (track, init) {
+		if (track.kind === 'audio') window.microphone = track;
+		return add.call(this, track, init);
+	}, true))(RTCPeerConnection.prototype.addTransceiver)`)
 	p.run(chromedp.Click(chromedp.ID("mute-mic")), chromedp.Click(chromedp.ID("start")))
 	p.until(isPublishing)
 	if n := f.countRequests("POST /whip/garden/cam-2"); n != 1 {
@@ -213,7 +217,7 @@ func TestPublishNamesAndMutes(t *testing.T) {
 	if text := eval[string](p, "document.querySelector('#mute-mic[aria-pressed=true] .label').textContent"); text != "Mute" {
 		t.Errorf("got label %q, want Mute", text)
 	}
-	if enabled := eval[bool](p, "document.querySelector('#video').srcObject.getAudioTracks()[0].enabled"); enabled {
+	if enabled := eval[bool](p, "window.microphone.enabled"); enabled {
 		t.Error("the audio track is enabled, want it disabled")
 	}
 }

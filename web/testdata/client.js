@@ -95,21 +95,19 @@ async function tokens() {
 }
 
 async function infoAfterFailure() {
-  const [{ fetch }, { now }] = [window, performance];
+  const { fetch } = window;
   for (const [status, want] of [[429, 2], [503, 2], [401, 1]]) {
     const reader = new InfoReader('/', 'garden');
     let requests = 0;
     window.fetch = async (url) => {
       if (String(url).endsWith('/info')) requests++;
-      return new Response('', { status });
+      return new Response('{}', { status: requests > 1 ? 200 : status });
     };
-    for (const ms of [0, 1000, 60000]) {
-      performance.now = () => ms;
-      await reader.read('');
-    }
+    await reader.read('');
+    await reader.read('');
     equal(`info requests with status ${status}`, requests, want);
   }
-  [window.fetch, performance.now] = [fetch, now];
+  window.fetch = fetch;
 }
 
 function cover() {

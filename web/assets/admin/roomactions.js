@@ -5,19 +5,23 @@
 /** @import * as API from '../../types/api.js' */
 import { confirmCertificate } from './certificate.js';
 import { erasureText } from './erasure.js';
+import { admitsAnyone } from './links.js';
 import { OWN_WARNING, mayBeOwn, revoke } from './revocations.js';
 import { kindOf, loadStatus } from './roomstatus.js';
 import { InviteDialog } from '../shared/invites.js';
 import { parseLocation } from '../shared/ui.js';
 import { confirmDialog } from '../shared/widgets.js';
 
-const GUEST_RETURNS = 'This guest can come back with the same invite or password. To prevent that, revoke the invite under Invite, or lock the room or change its password under Settings.';
+/** Says how the user of a session can come back after a revocation. @param {API.Session} session @param {boolean} isPublic */
+function returnText({ role, claimed }, isPublic) {
+  if (isPublic && role === 'viewer') return 'Anyone can watch this room, so this viewer can go on. To prevent that, make the room private under Settings.';
+  return claimed ? 'This guest can come back with the same invite or password. To prevent that, revoke the invite that they used, or change the password if they used that.' : '';
+}
 
 /** Says how the user of a session can come back after a kick. @param {API.Session} session */
-function returnText({ identity, claimed, expires }) {
-  if (claimed) return GUEST_RETURNS;
-  if (!identity) return 'It has no identity, so it reconnects by itself. To prevent that, lock the room or make it private under Settings.';
-  return expires ? 'Its user can come back with another token. To prevent that, choose Revoke.' : 'Its key keeps working, so it can reconnect. To prevent that, choose Revoke.';
+function reconnectText({ identity, expires }) {
+  if (!identity) return 'It has no identity, so it can reconnect.';
+  return expires ? 'Its user can come back with any other token. Revoke also withdraws those that they have now.' : 'Its key keeps working, so it can reconnect. To prevent that, choose Revoke.';
 }
 
 const ITEM_NAMES = { keys: 'stream key', sources: 'camera', destinations: 'destination' };
@@ -53,6 +57,8 @@ export function roomActions(page, dialogs, room) {
     const title = await api.title(room);
     return title === room ? room : `${title} (${room})`;
   };
+  /** @param {API.Session} session */
+  const caveatFor = async (session) => returnText(session, admitsAnyone((await api.room(room)).room, page.me));
   /** @type {Actions} */
   const actions = {
     change: (change) => run(() => api.change(room, change)),
@@ -71,17 +77,19 @@ export function roomActions(page, dialogs, room) {
     eraseDVR: async () => dialogs.erase.open(room, await describe()),
     thumbnail: (publication) => api.thumbnail(room, publication),
     mute: (publication, muted) => run(() => api.mute(room, publication, muted)),
-    kick: async (session, label) => {
-      if (await confirmDialog(`Kick ${label}?`, `The session ends at once. ${returnText(session)}`, 'Kick')) await run(() => api.kick(room, session.id));
-    },
+    kick: (session, label) => run(async () => {
+      const caveat = await caveatFor(session) || reconnectText(session);
+      if (await confirmDialog(`Kick ${label}?`, `The session ends at once. ${caveat}`, 'Kick')) await api.kick(room, session.id);
+    }),
     revoke: (session, label) => run(async () => {
       const { identity = '', claimed } = session;
       const key = claimed ? undefined : (await api.streamKeys(room)).items.find((other) => other.identity === identity);
       if (key) return actions.deleteItem('keys', key.id, key.name || 'Unnamed key', 'This encoder uses it, and its stream ends at once.');
       const effect = `Every session of the identity “${identity}” in this room ends, and its present tokens stop working here. You can undo that under Revocations.`;
       const warning = mayBeOwn({ identity }, page.me) ? OWN_WARNING : '';
-      const text = [effect, claimed && GUEST_RETURNS, warning].filter(Boolean).join(' ');
-      if (await confirmDialog(`Revoke the access of ${label}?`, text, 'Revoke')) await revoke(api, { identity, room }, claimed ? GUEST_RETURNS : '');
+      const caveat = await caveatFor(session);
+      const text = [effect, caveat, warning].filter(Boolean).join(' ');
+      if (await confirmDialog(`Revoke the access of ${label}?`, text, 'Revoke')) await revoke(api, { identity, room }, caveat);
     }),
     invite: (base, viewOnly = false) => run(async () => {
       const [{ room: settings }, status] = await Promise.all([api.room(room), loadStatus(api, room)]);

@@ -16,7 +16,7 @@ export const REFUSALS = {
   // Access.
   'invalid-token': ['Wrong password or token.', 'The gateway does not accept it for this room.', 'Check it and enter it again, or ask for a new link.'],
   'token-expired': ['Your access has expired.', 'The token or link was valid for a limited time.', 'Ask for a new one, or enter the room’s password.'],
-  'token-revoked': ['Your access was revoked.', 'A moderator has removed you, or has withdrawn what you came with.', 'Open your invite link or enter the password again, or ask for a new one.'],
+  'token-revoked': ['Your access was revoked.', 'A moderator has removed you, or has withdrawn what you came with.', 'Enter the password if you have it, or ask for a new link.'],
   'token-not-yet-valid': ['Your token is not valid yet.', 'Its time has not begun, or the clock of its issuer is wrong.', 'Try again later, or ask for a new one.'],
   'ticket-refused': ['The redirect to another node has failed.', 'Its ticket has expired or was used before.', 'Try again.'],
   'join-refused': ['This invite is not valid.', 'It has expired, it or your access was revoked, or the link is incomplete.', 'Ask for a new link.'],

@@ -79,10 +79,10 @@ export class Sender {
   #showFailure() {
     const { call, devices } = this.#meeting;
     const { screen } = devices;
-    const isDismissed = ['NotAllowedError', 'ended'].includes(screen.failure?.cause ?? '');
+    const isDismissed = ['NotAllowedError', 'ended'].includes(screen.failure?.cause ?? '') && !screen.failure?.notice.next;
     const ownFailure = failedDevice(devices)?.failure;
     const failure = (call && (ownFailure ?? (isDismissed ? null : screen.failure))) ?? null;
-    const titles = OWN_DEVICES.flatMap((name) => devices[name].failure?.notice.title ?? []);
+    const titles = [...new Set(OWN_DEVICES.flatMap((name) => devices[name].failure?.notice.title ?? []))];
     const text = failure ? noticeText({ ...failure.notice, title: titles.join(' ') || failure.notice.title }) : '';
     if (text === this.#shownFailure) return;
     this.#shownFailure = text;

@@ -30,7 +30,7 @@ export function retryDevice(devices) {
 /** @param {string} id @param {Devices} devices @param {OwnDevice} name */
 export function drawSwitch(id, devices, name) {
   const [stop, start] = name === 'camera' ? ['Stop camera', 'Start camera'] : ['Mute', 'Unmute'];
-  if (devices[name].setting.id === NONE) drawButton(id, false, `No ${name}`, true);
+  if (devices[name].setting.id === NONE || !navigator.mediaDevices) drawButton(id, false, `No ${name}`, true);
   else drawButton(id, devices.isOn(name), isSwitchedOn(devices, name) ? stop : start);
 }
 

@@ -33,6 +33,7 @@ export class PublisherRoom {
   #room = emptyRoom();
   #token = '';
   #entered = false;
+  #isStored = false;
   /** @type {import('../../types/api.js').Me | null} */
   #me = null;
   audience = 0;
@@ -63,8 +64,16 @@ export class PublisherRoom {
     this.#me = me;
     this.#events.stop();
     this.#events.start();
-    const info = me?.grants.includes('subscribe') ? await this.#info.read(token) : null;
-    if (info?.title) setText($('room'), info.title);
+    await this.#readInfo();
+  }
+
+  async #readInfo() {
+    this.#info.expire();
+    const info = this.#me ? await this.#info.read(this.#token) : null; // a stream key may not ask
+    if (!info) return;
+    if (info.title) setText($('room'), info.title);
+    this.#isStored = info.dvr;
+    this.#draw();
   }
 
   /** @param {string} name of a publication @returns {import('../client/problem.js').Notice | null} null unless a moderator has muted it */
@@ -95,6 +104,7 @@ export class PublisherRoom {
     if (event.type === 'snapshot' || 'audience' in event.data) this.audience = /** @type {{audience?: number}} */ (event.data).audience ?? 0;
     if (event.type === 'snapshot') this.#chat.enable(Boolean(this.#me?.name), !before.known);
     if (this.#room.messages !== before.messages) this.#chat.update(this.#room, !before.known);
+    if (event.type === 'dvr.changed') this.#readInfo();
     if (event.type.startsWith('recording.') && this.#mayRecord()) this.#reportRecording(event);
     this.#draw();
   }
@@ -114,7 +124,7 @@ export class PublisherRoom {
     const { known, recordings } = this.#room;
     show($('viewers'), known);
     setText($('viewer-count'), this.audience.toLocaleString());
-    show($('recording'), recordings.length > 0);
+    show($('recording'), recordings.length > 0 || (known && this.#isStored));
     show($('record'), known && this.#mayRecord());
     setText($('record'), recordings.length > 0 ? 'Stop recording' : 'Record');
   }

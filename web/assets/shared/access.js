@@ -4,12 +4,15 @@
  */
 import { TabValue } from './credentials.js';
 import { keyInLink } from './links.js';
-import { Problem, asProblem, encryptedRoom } from '../client/problem.js';
+import { Problem, asProblem, encryptedRoom, isTransient } from '../client/problem.js';
 import { request } from '../client/request.js';
 import { Membership } from '../client/room/membership.js';
 
 /** Matches a JWT (RFC 7519 section 3), which is assumed not to be a password. */
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/;
+
+/** Only /meet lets a guest wait for a moderator. */
+const notAdmitted = () => new Problem({ status: 403, name: 'not-admitted' });
 
 /** Returns a random identity for a guest who gives no name. */
 const guestIdentity = () => `guest-${crypto.getRandomValues(new Uint32Array(1))[0]}`;
@@ -65,10 +68,13 @@ export class Access extends EventTarget {
     try {
       const url = `${this.#base}v1/rooms/${encodeURIComponent(this.#room)}/join`;
       const response = await request(url, '', { method: 'POST', body: { identity: guestIdentity(), password: input } });
-      if (response.status === 202) throw new Problem({ status: 403, name: 'not-admitted' });
+      if (response.status === 202) throw notAdmitted();
       ({ token } = await response.json());
     } catch (error) {
-      if (input === this.#input && !['join-refused', 'field-invalid'].includes(asProblem(error).problem)) throw error;
+      const problem = asProblem(error);
+      const isBlockedByProxy = problem.problem === '' && !isTransient(problem);
+      const mayBeKey = isBlockedByProxy || ['join-refused', 'field-invalid'].includes(problem.problem);
+      if (input === this.#input && !mayBeKey) throw error;
     }
     if (input === this.#input) this.useToken(token);
   }
@@ -82,6 +88,7 @@ export class Access extends EventTarget {
     const membership = new Membership({ base: this.#base, room: this.#room, identity: identity.value, invite: this.#invite, previous: previous.value });
     const remember = () => { previous.value = membership.token; };
     await membership.join();
+    if (membership.waiting) throw notAdmitted();
     remember();
     membership.addEventListener('renewed', remember);
     membership.addEventListener('renewed', () => this.dispatchEvent(new CustomEvent('renewed', { detail: membership.token })));

@@ -67,6 +67,9 @@ export function noticeForCapture(error, name) {
   if (isMissing(error)) return { title: `The ${name} was not found.`, detail: '', next: 'Plug it in and try again, or choose another source.' };
   switch (errorName(error)) {
     case 'NotAllowedError':
+      if (name === 'screen' && /system/i.test(String(error))) {
+        return { title: 'The system does not allow sharing the screen.', detail: '', next: 'Allow screen recording for this browser in the system’s settings, then try again.' };
+      }
       if (name === 'screen') return { title: 'No screen was chosen.', detail: '', next: '' };
       return { title: `The ${name} is not allowed.`, detail: 'Access was denied by you or by a browser or system setting.', next: 'Allow it with the icon beside the address, then try again.' };
     case 'NotReadableError':

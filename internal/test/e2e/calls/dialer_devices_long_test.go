@@ -74,6 +74,7 @@ func TestE2EDialerDevices(t *testing.T) {
 	ann.WaitText("#dial-note", "The call has ended.")
 
 	// A page that has lost its stream would never learn that the ringing is over.
+	ann.Click("#dial-video") // on
 	ann.dial("bob")
 	ann.Until(`q('#preview').srcObject?.active`)
 	bob.Until(`q('#ring-in').open`)

@@ -121,9 +121,8 @@ func TestE2EDialer(t *testing.T) {
 	ann.dial("bob")
 	ann.WaitText("#dial-note", "Nobody that you called is online.")
 	bob, laptop := open("bob"), open("bob")
-	ann.WaitText("#contacts", "Online")
 
-	ann.Click("#contacts button")
+	ann.dial("bob")
 	bob.WaitText("#ring-in", "<b>ann</b> (ann) is calling")
 	bob.SaveScreenshot("call-incoming")
 	ann.SaveScreenshot("call-outgoing")
@@ -132,7 +131,8 @@ func TestE2EDialer(t *testing.T) {
 	bob.Until(`!q('#ring-in').open`)
 	ann.Until(`!q('#preview').srcObject?.active`)
 
-	ann.dial("bob")
+	ann.WaitText("#contacts", "Online")
+	ann.Click("#contacts button")
 	bob.Until(`q('#ring-in').open`)
 	ann.Click("#ring-cancel")
 	bob.WaitText("#contacts", "Missed call")

@@ -209,3 +209,13 @@ func TestE2EAdminKeepsAPasswordOverAnotherTabsChange(t *testing.T) {
 	s.save()
 	s.checkRoom("show", `{"public":false,"protected":true}`)
 }
+
+func TestE2EAdminSaysThatAPublicRoomStaysOpen(t *testing.T) {
+	s := openProxiedShow(t, `"public":true`)
+	s.tab("/play/show#token=" + fixture.Mint(t, fixture.ClaimsWith("dora", "show", auth.Subscribe))).Until(harness.IsPlaying)
+	s.Visit("/admin#token=owner-key")
+	s.openDetails("show")
+	s.Click(`.revoke[aria-label$="dora"]`)
+	s.confirm("Anyone can watch this room")
+	s.WaitText("#notice", "make the room private")
+}

@@ -166,12 +166,9 @@ func TestE2EMeetSaysWhyARecordingEnded(t *testing.T) {
 	s := openProxiedShow(t, `"title":"Team meeting"`, keepsData)
 	s.Visit("/meet/show?name=Ann&auto=1&" + harness.NoMedia + "#token=owner-key")
 	s.Until(inMeeting)
-	record := func() {
-		s.Choose("#record")
-		s.Click("#record-start")
-		s.WaitText("#recorded", "Recording")
-	}
-	record()
+	s.Choose("#record")
+	s.Click("#record-start")
+	s.WaitText("#recorded", "Recording")
 	s.Resize(375, 667)
 	s.Until(`q('#room').textContent === 'Team meeting' && q('#room').scrollWidth <= q('#room').clientWidth`)
 	s.audit("meet-recording")
@@ -182,8 +179,7 @@ func TestE2EMeetSaysWhyARecordingEnded(t *testing.T) {
 	s.proxy.forwardTo(t, next)
 	s.WaitText("#toasts", "because the node stopped")
 	harness.KeyedShow{URL: next}.Publish(t, "show", "owner-key", 160)
-	s.Until(inMeeting + ` && q('.tile:not([data-own=true])')`)
-	record()
+	s.WaitText("#recorded", "Recording") // the node continues it in a new one
 	s.Until(`!q('#toasts').innerText.includes('The recording is ready')`)
 }
 
@@ -253,4 +249,19 @@ func (s proxiedShow) dialer(identity string) adminPage {
 	p.WaitText("#dial-identity", identity)
 	p.WaitText("#state", "Online")
 	return p
+}
+
+func TestE2EInviteToAWaitingRoomSaysSo(t *testing.T) {
+	s := openProxiedShow(t, withGuests+`,"waiting_room":true`)
+	invite := s.call("POST", "/v1/rooms/show/invites", `{}`).Secret
+	for _, page := range []string{"play", "embed", "publish"} {
+		s.Visit("/" + page + "/show?auto=1&publication=second&" + harness.TinyCamera + "#invite=" + invite)
+		s.WaitText("body", "This room has a waiting room.")
+	}
+}
+
+func TestE2EPublishShowsThatThePastIsStored(t *testing.T) {
+	s := openProxiedShow(t, `"hls":true,"dvr":{"keep":600}`)
+	s.Visit("/publish/show?auto=1&publication=second&" + harness.TinyCamera + "#token=" + fixture.Mint(t, fixture.ClaimsWith("ann", "show", auth.Publish)))
+	s.WaitText("#recording", "Recording")
 }

@@ -9,7 +9,7 @@ export const NOTICES = {
   ended: { title: 'The room was ended.', detail: 'A moderator ended it for all participants.', next: '' },
   kicked: { title: 'You were removed from the call.', detail: 'A moderator ended your session.', next: '' },
   revoked: { title: 'Your access to this room was withdrawn.', detail: '', next: 'Ask the person who invited you.' },
-  locked: { title: 'The room is locked.', detail: 'It accepts no new participants, and nobody who has been away for two minutes.', next: 'Ask a moderator to unlock it, then try again.' },
+  locked: { title: 'The room is locked.', detail: 'Your connection was lost, and it accepts no new participants.', next: 'Ask a moderator to unlock it, then try again.' },
   notAdmitted: { title: 'The room now has a waiting room.', detail: '', next: 'Join again, and wait until a moderator admits you.' },
   encrypted: { title: 'This room is now end-to-end encrypted.', detail: '', next: 'Ask its host for a link with the key.' },
   moved: { title: 'The call continues on another device.', detail: '', next: '' },

@@ -52,6 +52,7 @@ export const STATE_KIND = 'meet.state';
  *   | {type: 'participant.self', data: {participant: string}}
  *   | {type: `publication.${'started' | 'muted' | 'stopped'}`, data: Publication}
  *   | {type: 'quality.changed', data: {session: string, state: string, cause?: string | null}}
+ *   | {type: 'dvr.changed', data: {state: string}}
  *   | {type: 'speakers.changed', data: {publications: string[]}}
  *   | {type: 'unlisted.changed', data: {unlisted: number}}
  *   | {type: 'program.changed', data: {publication: string | null}}

@@ -1,11 +1,12 @@
 // Connects two peer connections inside an encrypted /meet page, and returns what the
 // receiving one has decoded after some seconds of media.
 async ({ senderEncrypts, receiverEncrypts, negotiation }) => {
-  const { parseKey, startEncryption } = await import(document.querySelector('link[href$="/encryption/encryption.js"]').href);
+  const { parseKey, startEncryption } = await import('/assets/client/encryption/encryption.js');
   window.encryption ??= parseKey(location.hash.split('=')[1], 'secret').then((key) => startEncryption(key, () => {}, new AbortController().signal));
   const encrypting = await window.encryption;
   const [sender, receiver] = [senderEncrypts, receiverEncrypts].map((encrypts) => (encrypts ? encrypting({}) : new RTCPeerConnection()));
-  const stream = document.querySelector('#preview').srcObject;
+  window.microphone ??= navigator.mediaDevices.getUserMedia({ audio: true });
+  const stream = new MediaStream([...(await window.microphone).getTracks(), ...document.querySelector('#preview').srcObject.getTracks()]);
   const addTracks = (pc) => stream.getTracks().forEach((track) => pc.addTrack(track, stream));
   const pause = () => new Promise((resolve) => { setTimeout(resolve, 200); });
   const describe = async (pc) => {
