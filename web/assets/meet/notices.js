@@ -23,7 +23,7 @@ export const NOTICES = {
     next: 'This page keeps trying. The room’s administrator can raise “max_publications”.',
   },
   sendOnly: { title: 'You cannot see or hear the others.', detail: 'That requires the “subscribe” grant.', next: '' },
-  token: { title: 'Your token does not allow you to join.', detail: 'It is for another room, or has neither “publish” nor “subscribe”.', next: 'Ask for another token or an invite link, or enter the password if the room has one.' },
+  token: { title: 'Your token does not allow you to join.', detail: 'It was revoked, is for another room, or has neither “publish” nor “subscribe”.', next: 'Ask for another token or an invite link, or enter the password if the room has one.' },
   wrong: { title: 'You cannot join this room.', detail: 'The password is wrong, or you do not have access to the room.', next: 'Check the password and try again.' },
 };
 

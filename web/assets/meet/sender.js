@@ -14,6 +14,8 @@ import { noticeText } from '../shared/refusals.js';
 import { SoleTab } from '../shared/soletab.js';
 import { $, show } from '../shared/ui.js';
 
+const SLOW_DEVICE_MS = 1500;
+
 /** The track of each device, and what the user is told when a moderator mutes it and lifts the mute. */
 const DEVICES = /** @type {const} */ ({
   microphone: { kind: 'audio', muted: 'A moderator muted you. Raise your hand to ask to speak.', lifted: 'A moderator has allowed you to speak again. Unmute when you are ready.' },
@@ -31,6 +33,8 @@ export class Sender {
   #sendsVideo = false;
   /** The text about a device that was last shown. */
   #shownFailure = '';
+  /** @type {object | null} */
+  #slowRequest = null;
   #soleTab = new SoleTab(() => { if (this.#meeting.call && !this.#meeting.dialing) this.#meeting.end(NOTICES.otherTab); });
 
   /** @param {import('./meeting.js').Meeting} meeting */
@@ -83,11 +87,26 @@ export class Sender {
     const ownFailure = failedDevice(devices)?.failure;
     const failure = (call && (ownFailure ?? (isDismissed ? null : screen.failure))) ?? null;
     const titles = [...new Set(OWN_DEVICES.flatMap((name) => devices[name].failure?.notice.title ?? []))];
-    const text = failure ? noticeText({ ...failure.notice, title: titles.join(' ') || failure.notice.title }) : '';
+    const text = failure ? noticeText({ ...failure.notice, title: titles.join(' ') || failure.notice.title }) : this.#waitingText();
     if (text === this.#shownFailure) return;
     this.#shownFailure = text;
     if (!text) dismiss('device');
     else toast('device', text, { actions: ownFailure ? [toastButton('Try again', async () => retryDevice(devices))] : [] });
+  }
+
+  /** Names a device that takes long to open, and looks again once one that has just been asked would. */
+  #waitingText() {
+    const { call, devices } = this.#meeting;
+    const name = OWN_DEVICES.find((one) => devices[one].requested);
+    const request = call && name ? devices[name].requested : null;
+    if (!request) return '';
+    if (request === this.#slowRequest) return `Waiting for the ${name}. Your browser may ask you first.`;
+    setTimeout(() => {
+      if (!name || devices[name].requested !== request) return;
+      this.#slowRequest = request;
+      this.#showFailure();
+    }, SLOW_DEVICE_MS);
+    return '';
   }
 
   /** Shows the gateway's warning about the user's publication. @param {string} warning '' for none */

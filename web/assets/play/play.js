@@ -127,11 +127,18 @@ function onState() {
     player.play();
     return;
   }
+  /** @type {Partial<import('../client/problem.js').Notice>} */
   const refusal = (notice?.askToken ? firstRejection : notice) ?? {};
   firstRejection = undefined;
-  status.showRefusal(embedded && notice?.askToken ? PRIVATE : refusal);
+  status.showRefusal(embedded && refusal.askToken ? PRIVATE : refusal);
   if (notice?.askToken) playerRoom?.then((inRoom) => inRoom.leave());
-  if (embedded && error?.problem === 'unauthorized') privateRetry = window.setTimeout(() => player.play(), PRIVATE_RETRY_MS);
+  if (embedded && error?.problem === 'unauthorized') privateRetry = window.setTimeout(tryAgain, PRIVATE_RETRY_MS);
+}
+
+/** After a refusal, every credential gets another chance. */
+function tryAgain() {
+  if (player.state === 'failed') access.restart();
+  player.play();
 }
 
 /**
@@ -208,7 +215,7 @@ $('captions').addEventListener('click', async () => {
   await loadHLS();
   player.captions = !player.captions;
 });
-$('again').addEventListener('click', () => player.play());
+$('again').addEventListener('click', tryAgain);
 $('token-form').addEventListener('submit', (event) => {
   event.preventDefault();
   access.useInput($input('token').value);

@@ -106,7 +106,9 @@ export class Access extends EventTarget {
    * @returns {boolean} whether there is another credential to try
    */
   next(problem) {
-    if (!problem || ![401, 403].includes(problem.status) || problem.problem === 'room-locked' || this.#input) return false;
+    if (!problem || this.#input) return false;
+    const isCredentialAtFault = [401, 403].includes(problem.status) && !['room-locked', 'not-admitted'].includes(problem.problem);
+    if (!isCredentialAtFault) return false;
     const joined = this.#membership !== null;
     this.#leave();
     if (joined && problem.problem === 'token-expired') return true; // the device slept through the renewal

@@ -64,7 +64,7 @@ export function noticeForCapture(error, name) {
     };
   }
   if (name === 'screen' && !canShareScreen()) return { title: 'This browser cannot share its screen.', detail: '', next: 'Choose the camera, or use a computer.' };
-  if (isMissing(error)) return { title: `The ${name} was not found.`, detail: '', next: 'Plug it in and try again, or choose another source.' };
+  if (isMissing(error)) return { title: `The ${name} was not found.`, detail: '', next: 'Plug it in and try again, or choose another.' };
   switch (errorName(error)) {
     case 'NotAllowedError':
       if (name === 'screen' && /system/i.test(String(error))) {

@@ -135,6 +135,8 @@ func TestE2EMicrophoneOpensWithoutAHangingCamera(t *testing.T) {
 	s.want("/desk")
 	s.perform(`rig.repair()`, 0)
 	s.want("/desk")
+	s.perform(`(rig.faults.desk = 'hang', rig.unplug('desk'), press('#switch-microphone'))`, 0)
+	s.WaitText("#toasts", "Waiting for the microphone.")
 }
 
 func TestE2EPublishShowsAModeratorsMute(t *testing.T) {

@@ -258,6 +258,11 @@ func TestE2EInviteToAWaitingRoomSaysSo(t *testing.T) {
 		s.Visit("/" + page + "/show?auto=1&publication=second&" + harness.TinyCamera + "#invite=" + invite)
 		s.WaitText("body", "This room has a waiting room.")
 	}
+	s.Visit("/embed/show#invite=" + invite)
+	s.WaitText("#notice", "waiting room")
+	s.call("PATCH", "/v1/rooms/show", `{"waiting_room":false}`)
+	s.Click("#again")
+	s.Until(harness.IsPlaying)
 }
 
 func TestE2EPublishShowsThatThePastIsStored(t *testing.T) {

@@ -41,7 +41,7 @@ func TestE2EPublishPageTurnsThePixels(t *testing.T) {
 	phone := s.Open(s.URL + "/publish/show?video=none#token=publish-key")
 	phone.Until(`!q('#start').disabled`)
 	phone.Run(`window.rotation = 0, `+phoneCamera+`, q('#source input[value=camera]').click()`, nil)
-	phone.Until(`window.camera && q('#video').srcObject?.getVideoTracks()[0] === camera.getVideoTracks()[0]`)
+	phone.Until(`window.camera instanceof MediaStream && q('#video').srcObject?.getVideoTracks()[0] === camera.getVideoTracks()[0]`)
 	phone.Click("#start")
 	viewer := s.Watch("/play/show?mode=hls", gatewaytest.PageOptions{})
 	awaitUpright(viewer, 160)

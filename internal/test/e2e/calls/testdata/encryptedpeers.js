@@ -5,8 +5,8 @@ async ({ senderEncrypts, receiverEncrypts, negotiation }) => {
   window.encryption ??= parseKey(location.hash.split('=')[1], 'secret').then((key) => startEncryption(key, () => {}, new AbortController().signal));
   const encrypting = await window.encryption;
   const [sender, receiver] = [senderEncrypts, receiverEncrypts].map((encrypts) => (encrypts ? encrypting({}) : new RTCPeerConnection()));
-  window.microphone ??= navigator.mediaDevices.getUserMedia({ audio: true });
-  const stream = new MediaStream([...(await window.microphone).getTracks(), ...document.querySelector('#preview').srcObject.getTracks()]);
+  window.ownSound ??= navigator.mediaDevices.getUserMedia({ audio: true });
+  const stream = new MediaStream([...(await window.ownSound).getTracks(), ...document.querySelector('#preview').srcObject.getTracks()]);
   const addTracks = (pc) => stream.getTracks().forEach((track) => pc.addTrack(track, stream));
   const pause = () => new Promise((resolve) => { setTimeout(resolve, 200); });
   const describe = async (pc) => {
