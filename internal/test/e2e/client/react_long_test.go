@@ -52,7 +52,7 @@ func TestE2EReactExample(t *testing.T) {
 	harness.RequestWithToken(t, "POST", s.URL+"/v1/rooms/team/join", string(token), "{}", http.StatusForbidden)
 
 	checkOneOffer(t, open(s.Browser, site+"/busy.html"), "playing", "")
-	checkOneOffer(t, open(s.Browser, site+"/busy.html?refused"), "failed", "the token or password is not valid")
+	checkOneOffer(t, open(s.Browser, site+"/busy.html?refused"), "failed", "Wrong password or token")
 	checkCall(t, open(s.Browser, site), open(s.Browser, site))
 }
 
