@@ -26,6 +26,7 @@ import { cloneTemplate, createElement, find, setText, show, writeRows } from '..
 
 const MARGIN = { top: 8, right: 4, bottom: 22, left: 50 };
 const TICK_WIDTH = 76;
+const TICK_HEIGHT = 22;
 /** A line with at most this many intervals marks each value with a dot. */
 const MAX_DOTS = 32;
 
@@ -147,7 +148,8 @@ export class Chart {
     const [from, zero, each] = [this.#intervals[0].start, height - MARGIN.bottom, this.#intervalWidth];
     const x = (/** @type {number} */ index) => MARGIN.left + index * each;
     const y = (/** @type {number} */ value) => zero - (value / Math.max(...ticks)) * (zero - MARGIN.top);
-    const shapes = ticks.flatMap((value) => [
+    const stride = Math.ceil(TICK_HEIGHT / (zero - y(ticks[1])));
+    const shapes = ticks.filter((_, i) => i % stride === 0).flatMap((value) => [
       svgElement('path', { class: 'grid', d: `M${MARGIN.left},${Math.round(y(value)) + 0.5}H${width - MARGIN.right}` }),
       svgElement('text', { x: MARGIN.left - 8, y: y(value) + 4, 'text-anchor': 'end' }, value ? this.#spec.series[0].text(value) : '0'),
     ]);

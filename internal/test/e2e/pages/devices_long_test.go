@@ -88,8 +88,6 @@ func TestE2EMeetKeepsDevicesOffAfterAReload(t *testing.T) {
 	s := onAir(t, meetPage)
 	s.Click("#switch-microphone")
 	s.Click("#switch-camera")
-	s.Until(`rig.open().join() === 'desk'`)
-	s.want("")
 	s.NavigateBy(`location.reload()`)
 	s.Until(`rig.open().length > 0`)
 	s.Click("#join")
@@ -97,6 +95,12 @@ func TestE2EMeetKeepsDevicesOffAfterAReload(t *testing.T) {
 	s.want("")
 	s.Click("#switch-camera")
 	s.want("front/")
+}
+
+func TestE2EMeetReleasesAStoppedCamera(t *testing.T) {
+	s := onAir(t, meetPage)
+	s.Click("#switch-camera")
+	s.want("/desk")
 }
 
 func TestE2EMeetKeepsItsCameraWhenAChangeFails(t *testing.T) {

@@ -30,12 +30,12 @@ const withGuests = `"password":"open sesame","guests":["publish","subscribe"]`
 
 func TestE2ELobbySurvivesATimeout(t *testing.T) {
 	s := openProxiedShow(t, withGuests)
-	for _, method := range []string{"GET", "POST"} {
-		s.proxy.intercept(method, "/v1/", s.proxy.stallBody)
-	}
-	s.Visit("/meet/show?name=Ann&" + harness.TinyCamera + "#token=owner-key")
+	invite := s.call("POST", "/v1/rooms/show/invites", `{}`).Secret
+	s.proxy.intercept("POST", "/join", s.proxy.stallBody)
+	s.Visit("/meet/show?name=Ann&" + harness.TinyCamera + "#invite=" + invite)
 	s.Until(`q('#preview').videoWidth > 0 && !document.body.innerText.includes('TimeoutError')`)
-	s.Until(`(q('#call').hidden && !q('#join').disabled && q('#join').click(), ` + inMeeting + `)`)
+	s.Click("#join")
+	s.Until(inMeeting)
 }
 
 func TestE2EAdminChecksAnUnconfirmedSave(t *testing.T) {
@@ -96,7 +96,7 @@ func TestE2EParticipantReloadsInALockedRoom(t *testing.T) {
 }
 
 func TestE2EPlayerRepeatsFailedRequests(t *testing.T) {
-	for _, path := range []string{"/info", "/later-", "/hlsplayers-", "/events"} {
+	for _, path := range []string{"/later-", "/hlsplayers-", "/events"} {
 		t.Run(path[1:], func(t *testing.T) {
 			s := openProxiedShow(t, `"title":"Town hall","public":true,"hls":true,"dvr":{"keep":600,"viewers":true}`)
 			s.proxy.intercept("GET", path, badGateway)
@@ -111,6 +111,16 @@ func TestE2EPlayerRepeatsFailedRequests(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestE2EPlayerAsksAgainForItsTitle(t *testing.T) {
+	s := openProxiedShow(t, `"title":"Town hall"`)
+	s.Visit("/embed/show#token=watch-key")
+	s.Until(harness.IsPlaying) // from now on, no change of state causes another request
+	s.Visit("/healthz")
+	s.proxy.intercept("GET", "/info", badGateway)
+	s.Visit("/embed/show#token=watch-key")
+	s.Until(harness.IsPlaying + ` && document.title.includes('Town hall')`)
 }
 
 func TestE2EWallRecovers(t *testing.T) {
@@ -151,6 +161,7 @@ func TestE2EChatKeepsWhatIsTypedMeanwhile(t *testing.T) {
 	s.Fill("#text", "second")
 	close(typed)
 	s.WaitMessage("first")
+	s.Until(`performance.getEntriesByType('resource').some((e) => e.name.endsWith('/messages'))`)
 	s.proxy.intercept("POST", "/messages", badGateway)
 	s.Click("#write button")
 	s.WaitText("#write-problem", "Not sent")
@@ -170,7 +181,10 @@ func TestE2EMeetSaysWhyARecordingEnded(t *testing.T) {
 	s.Click("#record-start")
 	s.WaitText("#recorded", "Recording")
 	s.Resize(375, 667)
-	s.Until(`q('#room').textContent === 'Team meeting' && q('#room').scrollWidth <= q('#room').clientWidth`)
+	s.Until(`q('#room').textContent === 'Team meeting' && innerWidth === 375`)
+	if cut := s.Number(`q('#room').scrollWidth - q('#room').clientWidth`); cut > 0 {
+		t.Errorf("%.0f pixels of the title are cut off", cut)
+	}
 	s.audit("meet-recording")
 	if err := s.node.Stop(); err != nil {
 		t.Fatal(err)

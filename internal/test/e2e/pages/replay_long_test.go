@@ -90,12 +90,13 @@ func TestE2EHealthGraphsHaveRoomForTheirLabels(t *testing.T) {
 	s := openProxiedShow(t, `"public":true`)
 	s.Visit("/admin?room=show#token=owner-key")
 	s.Resize(1280, 800)
-	const labels = `[...document.querySelectorAll('.room-health svg')].map((chart) => [...chart.querySelectorAll('text')]
-		.filter((label) => label.textContent.includes(':')).map((label) => label.getBoundingClientRect()))`
-	s.Until(labels + `.flat().length > 0`)
-	gap := s.Number(`Math.min(1000, ...` + labels + `.flatMap((boxes) => boxes.slice(1).map((box, i) => box.left - boxes[i].right)))`)
-	if gap < 16 {
-		t.Errorf("got %.0f pixels between two labels, want at least 16", gap)
+	const labels = `[...document.querySelectorAll('.room-health svg')].map((chart) => [...chart.querySelectorAll('text')].map((label) => label.getBoundingClientRect()))`
+	s.Until(labels + `.flat().length > 12 && innerWidth === 1280`)
+	gap := s.Number(`Math.min(...` + labels + `.flatMap((boxes) => boxes.flatMap((a, i) => boxes.slice(i + 1)
+		.filter((b) => Math.abs(a.right - b.right) < 1 || a.top === b.top)
+		.map((b) => Math.max(b.left - a.right, a.top - b.bottom)))))`)
+	if gap < 6 {
+		t.Errorf("got %.0f pixels between two labels of an axis, want at least 6", gap)
 	}
 	s.Run(`q('.room-health').scrollIntoView()`, nil)
 	s.audit("health")

@@ -60,6 +60,15 @@ func TestE2ECutAClip(t *testing.T) {
 	p.Until(`!q('#clip-note').textContent.includes('must be after')`) // before the field loses the focus
 	setClipTime(p, "#clip-from", to)
 	setClipTime(p, "#clip-to", to.Add(11*time.Minute))
+	p.WaitText("#clip-note", "limited to what is stored")
+	// Too little is stored for a clip that is too long, so one request is made to ask for more.
+	p.Run(`((real) => { window.fetch = (url, init) => {
+		if (init?.method !== 'HEAD') return real(url, init);
+		window.fetch = real;
+		const longer = new URL(url);
+		longer.searchParams.set('to', new Date(Date.now() + 11 * 60e3).toISOString());
+		return real(longer, init);
+	}; })(window.fetch)`, nil)
 	p.Click("#clip-download")
 	p.WaitText("#clip-note", "10 minutes")
 	setClipTime(p, "#clip-from", from.Add(-16*time.Minute))

@@ -115,7 +115,7 @@ func TestE2EFinishedShowOnASlowPage(t *testing.T) {
 	held, release := context.WithCancel(t.Context())
 	defer release()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/play/timeline.js") {
+		if strings.Contains(r.URL.Path, "/play/later-") {
 			requested.Store(true)
 			<-held.Done()
 		}
