@@ -76,7 +76,7 @@ func buildBundle(page string) bundle {
 	})
 	var meta metafile
 	if len(result.Errors) > 0 || json.Unmarshal([]byte(result.Metafile), &meta) != nil {
-		panic(fmt.Sprintf("web: bundle %s: %v", entry, result.Errors))
+		panic(fmt.Sprintf("web: bundle %s: %v", entry, result.Errors)) //nolint:forbidigo // the input is embedded
 	}
 	b := bundle{files: map[string]file{}}
 	for name, output := range meta.Outputs {

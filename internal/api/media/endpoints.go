@@ -190,8 +190,9 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(ht
 	if err := e.Gate.CheckLock(ctx, r.Caller, target.Room); err != nil {
 		return err
 	}
+	isPreview := e.isPreview(r)
 	return e.Gate.AdmitPlayback(ctx, r.Caller, target, r.Subnet(), playbackOf(r), func(labels session.Labels) error {
-		labels.Preview = e.isPreview(r)
+		labels.Preview = isPreview
 		reports := e.Analytics != nil && target.Action == auth.Subscribe && !labels.Preview
 		defer e.Analytics.Expect(labels, r.Request)()
 		var body bytes.Buffer // for further attempts; the endpoint limits how much it reads

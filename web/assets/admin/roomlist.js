@@ -12,8 +12,9 @@ import { $, $input, createElement, find, parseLocation, setText, show, writeRows
 import { KeyedList } from '../shared/widgets.js';
 
 const STATUS_MS = 5000;
-const IDLE_STATUS_MS = 15000; // for a room without media or a camera
+const IDLE_STATUS_MS = 30000; // for a room without media or a camera
 const MS_PER_ROW = 20; // a longer list is refreshed less often
+const MS_PER_ROOM = 2; // the node visits every room for the totals
 const THUMBNAIL_MS = 30000; // each starts ffmpeg on the room's node
 /** The list shows this many rooms at first, and this many more on request. */
 const PAGE_SIZE = 100;
@@ -40,6 +41,7 @@ export class RoomList {
   #shown = PAGE_SIZE;
   /** @type {Map<string, Row>} */
   #rows = new Map();
+  #roomCount = 0;
   /** @type {KeyedList<{name: string, title: string}>} */
   #troubled = new KeyedList($('troubled-rooms'), (name) => {
     const link = Object.assign(createElement('a'), { href: roomURL(name), dir: 'auto' });
@@ -62,7 +64,7 @@ export class RoomList {
 
   /** The time between two refreshes. */
   get intervalMs() {
-    return this.#rows.size * MS_PER_ROW;
+    return Math.max(this.#rows.size * MS_PER_ROW, this.#roomCount * MS_PER_ROOM);
   }
 
   async refresh() {
@@ -120,6 +122,7 @@ export class RoomList {
 
   /** Also names the rooms with a problem above the list, which is sorted by name. @param {API.RoomTotals} totals */
   #drawTotals({ rooms, live, publications, audience, health }) {
+    this.#roomCount = rooms;
     writeRows($('room-figures'), [['Rooms', `${rooms}`], ['On air', `${live}`], ['Publications', `${publications}`], ['Viewers', `${audience}`]]);
     const bad = Object.entries(health).filter(([verdict]) => VERDICTS[/** @type {keyof typeof VERDICTS} */ (verdict)].tone === 'bad').map(([, alike]) => alike);
     const troubled = bad.reduce((sum, alike) => sum + alike.rooms, 0);

@@ -35,6 +35,8 @@ export class Sender {
   #shownFailure = '';
   /** @type {object | null} */
   #slowRequest = null;
+  /** @type {Set<string>} the publications whose last attempt has failed */
+  #undelivered = new Set();
   #soleTab = new SoleTab(() => { if (this.#meeting.call && !this.#meeting.dialing) this.#meeting.end(NOTICES.otherTab); });
 
   /** @param {import('./meeting.js').Meeting} meeting */
@@ -55,6 +57,7 @@ export class Sender {
     meeting.on('start', () => {
       this.#blocked = { microphone: false, camera: false };
       this.#sendsVideo = false;
+      this.#undelivered.clear();
     });
     meeting.onCall('change', (_, call) => this.#followMutes(call));
     meeting.on('draw', (call) => this.#warn(call.publications.find(({ warning }) => warning)?.warning ?? ''));
@@ -73,9 +76,9 @@ export class Sender {
     if (mayPublish && (this.#sendsVideo || microphone.track)) {
       const stream = streamOf(microphone.track, this.#sendsVideo ? devices.picture('camera') : null);
       call.publish(stream, { maxFramerate: size.fps, maxBitrate: this.#meeting.number('bitrate', 0) * 1000 });
-    } else call.unpublish('camera');
+    } else this.#unpublish('camera');
     if (mayPublish && screenVideo) call.publish(streamOf(screenVideo, screen.sound), { source: 'screen', maxFramerate: screen.setting.fps });
-    else call.unpublish('screen');
+    else this.#unpublish('screen');
     this.#meeting.draw();
   }
 
@@ -138,18 +141,35 @@ export class Sender {
     const full = error?.problem === 'room-full';
     const { call, room } = this.#meeting;
     if (call && state === 'connected' && which === 'camera') this.#soleTab.hold(room, call.participants[0].identity);
-    if (state === 'connected') showWarning(this.#meeting.call?.grants.includes('subscribe') === false ? NOTICES.sendOnly : null);
+    if (state === 'retrying') this.#undelivered.add(which);
+    else if (state !== 'connecting') this.#undelivered.delete(which);
+    if (state === 'connected' && this.#undelivered.size > 0) this.#showUndelivered();
+    else if (state === 'connected') showWarning(this.#meeting.call?.grants.includes('subscribe') === false ? NOTICES.sendOnly : null);
     else if (state === 'interrupted') showWarning({ title: 'Your connection is interrupted.', detail: 'Reconnecting.' });
     else if (full && which === 'screen') {
       this.#meeting.devices.release('screen'); // or it would appear at some later time, when the user no longer expects that
       showWarning({ title: 'Your screen could not be shared.', detail: NOTICES.full.detail });
     } else if (full) showWarning(NOTICES.full);
-    else if (state === 'retrying') showWarning({ ...notice, next: `Next attempt in ${secondsText(retryMs)}.` });
+    else if (state === 'retrying') this.#showUndelivered(notice, `Next attempt in ${secondsText(retryMs)}.`);
     else if (state === 'refused') {
       if (which === 'screen') this.#meeting.devices.release('screen');
       showWarning({ ...notice, title: which === 'screen' ? 'Your screen could not be shared.' : 'The others do not see you.', detail: [notice?.title, notice?.detail].filter(Boolean).join(' ') }, which === 'camera');
     }
     this.#meeting.draw();
+  }
+
+  /** @param {Partial<import('../client/problem.js').Notice> | null} [cause] @param {string} [next] */
+  #showUndelivered(cause, next = 'Trying again.') {
+    const parts = [this.#undelivered.has('camera') && 'camera and microphone', this.#undelivered.has('screen') && 'screen'].filter(Boolean);
+    showWarning({ title: `The others do not receive your ${parts.join(' or your ')}.`, detail: noticeText({ ...cause, next: '' }), next });
+  }
+
+  /** @param {'camera' | 'screen'} which */
+  #unpublish(which) {
+    this.#meeting.call?.unpublish(which);
+    if (!this.#undelivered.delete(which)) return;
+    if (this.#undelivered.size > 0) this.#showUndelivered();
+    else showWarning(null);
   }
 
   drawButtons() {

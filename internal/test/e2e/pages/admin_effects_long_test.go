@@ -131,16 +131,21 @@ func TestE2EAdminFetchesWhatItShows(t *testing.T) {
 	for i := range 5000 {
 		harness.Request(t, 201, "POST", node.URL+"/v1/rooms", fmt.Sprintf(`{"name":"r%04d"}`, i))
 	}
+	const window = 30 * time.Second
+	load := func() float64 {
+		before := node.CPU(t)
+		harness.Pause(t, window)
+		return 100 * (node.CPU(t) - before).Seconds() / window.Seconds()
+	}
 	proxy := startProxy(t, node.URL)
 	p := openAdmin(t, proxy.URL+"/admin")
 	p.Resize(1280, 800)
 	p.WaitText("#room-figures", "5000")
 	p.Run(`performance.setResourceTimingBufferSize(1e6), performance.clearResourceTimings()`, nil)
-	const window = 30 * time.Second
-	before := node.CPU(t)
-	harness.Pause(t, window)
+	open := load()
 	rate := p.Number(`performance.getEntriesByType('resource').reduce((sum, e) => sum + e.transferSize, 0)`) / window.Seconds()
-	t.Logf("an open page: %.1f kB/s, and %.2f %% of a core on the node", rate/1000, 100*(node.CPU(t)-before).Seconds()/window.Seconds())
+	p.Visit("/healthz")
+	t.Logf("an open page: %.1f kB/s, and %.2f %% of a core on the node, against %.2f %% without it", rate/1000, open, load())
 	if rate > 20_000 {
 		t.Errorf("got %.0f bytes/s, want at most 20,000", rate)
 	}

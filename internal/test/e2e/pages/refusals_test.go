@@ -26,7 +26,7 @@ type proxiedShow struct {
 func openProxiedShow(t *testing.T, fields string, options ...func(*gateway.Config)) proxiedShow {
 	t.Helper()
 	n := startAdminNode(t, append(options, fixture.WithKeys(t), fixture.WithRecording, func(c *gateway.Config) { c.Adapt = "off" })...)
-	s := proxiedShow{adminPage: adminPage{t: t}, node: n, proxy: startProxy(t, n.URL()), browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}
+	s := proxiedShow{t: t, node: n, proxy: startProxy(t, n.URL()), browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}
 	s.adminPage = s.tab("/healthz")
 	owner := harness.KeyedShow{URL: n.URL()}
 	owner.Call(t, "POST", "/v1/rooms", `{"name":"show",`+fields+`}`)
@@ -70,6 +70,7 @@ func TestE2EPlayerNamesEachRefusal(t *testing.T) {
 
 func TestE2EPlayerOffersAfterFewRequests(t *testing.T) {
 	s := openProxiedShow(t, `"public":true`)
+	harness.FetchText(t, s.node.URL()+"/play/show") // the node joins the scripts only once
 	s.proxy.beforeEach(func() { time.Sleep(100 * time.Millisecond) })
 	s.proxy.take()
 	s.Visit("/play/show")

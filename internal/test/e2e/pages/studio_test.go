@@ -58,7 +58,9 @@ var meetPage = sendingPage{
 		const [camera, microphone] = [device('camera', 'front'), device('microphone', 'desk')];
 		const screen = isInCall && q('#share').dataset.on === 'true' ? 'screen' : '';
 		const muted = q('#over').hidden && button('microphone').textContent.includes('Unmute') ? rig.open().find((id) => id === (q('#microphone').value || 'desk')) : '';
-		return {sent: isInCall ? [camera + '/' + microphone, screen + '/'].filter((one) => one !== '/') : [], open: [camera, microphone || muted, screen]};
+		const unless = (part, sent) => (q('#trouble').checkVisibility() && q('#trouble-title').innerText.includes('your ' + part) ? '/' : sent);
+		const sent = [unless('camera', camera + '/' + microphone), unless('screen', screen + '/')];
+		return {sent: isInCall ? sent.filter((one) => one !== '/') : [], open: [camera, microphone || muted, screen]};
 	})(!q('#call').hidden)`,
 	actions: []string{
 		`press('#rejoin') || press('#join')`, `press('#rejoin') || press('#join')`, `press('#rejoin') || press('#join')`, `press('#leave')`,
@@ -164,6 +166,7 @@ func randomFault(r *rand.Rand) string {
 
 // checkRandomActions runs a seed on both pages.
 func checkRandomActions(t *testing.T, seed uint64, steps int) {
+	t.Helper()
 	for name, kind := range map[string]sendingPage{"publish": publishPage, "meet": meetPage} {
 		t.Run(fmt.Sprint(name, "-", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
