@@ -300,7 +300,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 			{"Basic", "Basic YTpi", 401, "invalid-token", `Bearer realm="sluice", error="invalid_token"`},
 			{"a wrong token", "Bearer wrong-token", 401, "invalid-token", `Bearer realm="sluice", error="invalid_token"`},
 			{"other rooms' token", "Bearer other-room-key", 403, "insufficient-scope", `Bearer realm="sluice", error="insufficient_scope"`},
-			{"other grants' token", "Bearer " + otherGrant(need), 403, "insufficient-scope", `Bearer realm="sluice", error="insufficient_scope"`},
+			{"other grants' token", "Bearer " + otherGrant(route, need), 403, "insufficient-scope", `Bearer realm="sluice", error="insufficient_scope"`},
 		} {
 			if spansRooms(route) && tc.name == "other rooms' token" {
 				continue // such a token may list and create its own rooms
@@ -333,11 +333,13 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 }
 
 // otherGrant returns a token for the room demo that lacks the grant of need.
-func otherGrant(need string) string {
-	switch need {
-	case "watch-key-1":
+func otherGrant(route, need string) string {
+	switch {
+	case limitedGrants[route] == "publish":
+		return "record-key-1"
+	case need == "watch-key-1":
 		return "publish-key" // publish does not imply subscribe
-	case "listen-key-1":
+	case need == "listen-key-1":
 		return "record-key-1" // every other grant may read a room's events
 	default:
 		return "watch-key-1"

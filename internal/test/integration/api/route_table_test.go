@@ -37,6 +37,9 @@ var tokenGrants = map[string]struct {
 var limitedGrants = map[string]auth.Grant{
 	"PATCH /v1/rooms/:room": auth.Moderate, // the lock and the program
 
+	"GET /v1/rooms/:room/info":  auth.Publish, // a publisher learns that it is recorded
+	"HEAD /v1/rooms/:room/info": auth.Publish,
+
 	"GET /v1/rooms/:room/keys":           auth.Admin,
 	"HEAD /v1/rooms/:room/keys":          auth.Admin,
 	"POST /v1/rooms/:room/keys":          auth.Admin,
