@@ -90,36 +90,36 @@ linters:
     rules:
       - text: 'net\.Listen(Packet)? must not be called' # sockets opened at start need no deadline
         linters: [noctx]
-      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^internal/test/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
+      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^(gateway|internal)/test/|^recording/recordingtest/|^internal/base/objectstore/storetest/|^scripts/|^internal/bench/(naive|paired)/)
         # bodyclose and contextcheck do not see through recorders and helpers.
         linters: [bodyclose, containedctx, contextcheck, forbidigo, funlen, gosec, noctx, unparam]
       # These goroutines outlive the call that starts them and end with the session.
-      - path: ^session/internal/whipclient/(live_session|reconnector)\.go
+      - path: ^internal/rtc/whipclient/(live_session|reconnector)\.go
         linters: [contextcheck]
       # Components outlive the call that creates them, and room events the call that publishes them.
-      - path: ^(gateway/(run|wire)|internal/node/node)\.go
+      - path: ^(gateway/(run|wire)|gateway/internal/node/node)\.go
         linters: [contextcheck]
       - text: deliver->send
         linters: [contextcheck]
       # They use the context of the http.Request that api.Request embeds.
       - text: locateAndAuthorize->catchUp|runStages->checkSecrets
         linters: [contextcheck]
-      - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/transcode/|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
+      - path: ^(cluster/|gateway/internal/broadcast/transcode/|gateway/internal/broadcast/hls/packager/|gateway/test/e2e/transcode/|gateway/test/integration/limits/shared_|internal/rtc/session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
       - source: (sim\.Run(At)?|inStudio)\(
         linters: [thelper]
-      - path: ^(recording|internal/base/atomicfile|internal/base/dirlock)/
+      - path: ^(recording|internal/base/(atomicfile|dirlock|objectstore))/
         # The node generates these file names or gets them from the operator.
         text: G304
         linters: [gosec]
       - path: ^conformance/
         # Each check has its own context, and publishers outlive it.
         linters: [contextcheck]
-      - path: (_test\.go|^gateway/gatewaytest/|^internal/test/)
+      - path: (_test\.go|^gateway/gatewaytest/|^(gateway|internal)/test/)
         text: \.Close. is not checked
         linters: [errcheck]
-      - path: (_test\.go|^internal/cli/cli\.go|^scripts/|^bench/(naive|paired)/)
+      - path: (_test\.go|^gateway/cli/cli\.go|^scripts/|^internal/bench/(naive|paired)/)
         text: fmt\.Fprint
         linters: [errcheck]
 

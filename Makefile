@@ -26,7 +26,7 @@ hlsjs: ## fetch hls.js into web/third_party, for the next build to embed
 	GOOS= GOARCH= go run ./scripts/hlsjs
 
 docs: ## generate the reference pages from the code and openapi.yaml
-	go test -tags=e2e ./gateway ./internal/cli ./internal/test/integration/api ./deploy/monitoring \
+	go test -tags=e2e ./gateway ./gateway/cli ./gateway/test/integration/api ./deploy/monitoring \
 		-run '^(TestDocsAreGenerated|TestMetrics|Test(API|Alerts|Causes|Commands|Events|Rooms)Reference)$$' -update
 
 install: sluice ## install the binary that make built, its man page and completions (PREFIX, DESTDIR)

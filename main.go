@@ -8,7 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/sluicemedia/sluice/internal/cli"
+	"github.com/sluicemedia/sluice/gateway/cli"
 )
 
 //go:embed openapi.yaml

@@ -21,8 +21,8 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/base/objectstore/storetest"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
-	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
 // podAPI calls the API of the first pod from the client container.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/sluicemedia/sluice/gateway/internal/room/sessioninfo"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
 // Announce writes the startup banner to w: the page to open, where to publish and play, and the

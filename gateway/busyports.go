@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/gateway/internal/doctor"
 	"github.com/sluicemedia/sluice/internal/base/errno"
 )
 

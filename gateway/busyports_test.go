@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/gateway/test/fixture"
 )
 
 func TestSecondNodeListsAllBusyPorts(t *testing.T) {

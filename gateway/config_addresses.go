@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/node/addresses"
-	"github.com/sluicemedia/sluice/internal/node/kubernetes"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/gateway/internal/node/addresses"
+	"github.com/sluicemedia/sluice/gateway/internal/node/kubernetes"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // The intervals at which a node reads its addresses again.

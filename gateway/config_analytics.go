@@ -3,7 +3,7 @@ package gateway
 import (
 	"fmt"
 
-	"github.com/sluicemedia/sluice/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics"
 )
 
 func checkAnalytics(c *Config) error {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/node/access"
 )
 
 // authenticates reports whether any source of authentication is configured.

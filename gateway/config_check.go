@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/gateway/internal/node"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/base/hlsjs"
-	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
-	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 

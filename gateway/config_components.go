@@ -12,11 +12,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicemedia/sluice/egress/adapt"
-	"github.com/sluicemedia/sluice/gateway/cert"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
-	"github.com/sluicemedia/sluice/internal/node/iceserver"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/gateway/internal/api/cert"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/gateway/internal/node/iceserver"
+	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // defaultTURN is the default of --turn. If another program has this port, the node runs

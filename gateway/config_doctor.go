@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
-	"github.com/sluicemedia/sluice/internal/node/iceserver"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/gateway/internal/doctor"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/gateway/internal/node/iceserver"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // Examined describes a node with this configuration for package doctor. It reads the

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 func (c *Config) dvrDir() string { return cmp.Or(c.DVRDir, filepath.Join(c.Data, "dvr")) }
@@ -22,7 +22,7 @@ func (c *Config) roomsWithOrphans() []string {
 }
 
 // dvrStore returns the configuration of --dvr-store. An s3 URL is on the server of --record-store.
-func (c *Config) dvrStore() store.Config {
+func (c *Config) dvrStore() objectstore.Config {
 	cfg := c.recordStore()
 	cfg.URL = c.DVRStore
 	if !strings.HasPrefix(c.DVRStore, "s3:") {
@@ -50,9 +50,9 @@ func (c *Config) checkDVR() error {
 }
 
 // storePrefix returns the s3 URL that begins those of a store's objects. It reads no file.
-func storePrefix(cfg store.Config) (string, error) {
+func storePrefix(cfg objectstore.Config) (string, error) {
 	cfg.CA, cfg.AccessKey, cfg.SecretKey = "", "unused", "unused"
-	s, err := store.Open(cfg)
+	s, err := objectstore.Open(cfg)
 	if err != nil {
 		return "", err
 	}

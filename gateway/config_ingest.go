@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/srt"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/internal/base/text"
-	"github.com/sluicemedia/sluice/internal/bridge/srt"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
 // autoRTMP is the default of --rtmp.

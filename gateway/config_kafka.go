@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/analytics/kafka"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/kafka"
+	"github.com/sluicemedia/sluice/gateway/internal/doctor"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 	"github.com/sluicemedia/sluice/internal/base/text"
 )

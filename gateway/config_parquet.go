@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/analytics/parquet"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/parquet"
 )
 
 func (c *Config) parquet() parquet.Config {

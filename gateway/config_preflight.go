@@ -16,12 +16,12 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/gateway/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 	"github.com/sluicemedia/sluice/internal/base/flagvalue"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
-	"github.com/sluicemedia/sluice/internal/node/iceserver"
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 // Preflight reads the files that the configuration names, as [New] does, but writes
@@ -115,8 +115,8 @@ func (c *Config) checkRecordingTools() error {
 		_, ffmpegErr = exec.LookPath(c.RecordFFmpeg)
 	}
 	if c.RecordStore != "" && (c.RecordStoreCA == "" || canPreview(c.RecordStoreCA)) {
-		var s *store.Store
-		s, storeErr = store.Open(c.recordStore())
+		var s *objectstore.Store
+		s, storeErr = objectstore.Open(c.recordStore())
 		if storeErr == nil {
 			s.Close()
 		}

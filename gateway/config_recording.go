@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 	"github.com/sluicemedia/sluice/recording"
-	"github.com/sluicemedia/sluice/recording/store"
 )
 
 func (c *Config) archive() recording.Config {
@@ -28,8 +28,8 @@ func (c *Config) minFreeIn(dir string) int64 {
 	return int64(c.RecordMinFree)
 }
 
-func (c *Config) recordStore() store.Config {
-	cfg := store.DefaultConfig()
+func (c *Config) recordStore() objectstore.Config {
+	cfg := objectstore.DefaultConfig()
 	cfg.URL, cfg.Endpoint, cfg.Region, cfg.CA = c.RecordStore, c.RecordEndpoint, c.RecordRegion, c.RecordStoreCA
 	return cfg
 }
@@ -61,7 +61,7 @@ func (c *Config) archiveWithTools(log *slog.Logger) (cfg recording.Config, err e
 	if c.RecordStore != "" {
 		bucket := c.recordStore()
 		bucket.Log = log
-		cfg.Store, err = store.Open(bucket)
+		cfg.Store, err = objectstore.Open(bucket)
 	}
 	return cfg, settingError("record-store", err)
 }

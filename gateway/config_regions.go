@@ -3,7 +3,7 @@ package gateway
 import (
 	"errors"
 
-	"github.com/sluicemedia/sluice/internal/room/placement"
+	"github.com/sluicemedia/sluice/gateway/internal/room/placement"
 )
 
 func checkRegions(c *Config) error {

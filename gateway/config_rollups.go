@@ -3,7 +3,7 @@ package gateway
 import (
 	"errors"
 
-	"github.com/sluicemedia/sluice/internal/analytics/rollup"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/rollup"
 )
 
 // checkRollups accepts zero values, which mean the defaults.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/gateway/internal/room/webhook"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/gateway/internal/node"
 )
 
 // CheckSecured returns an error if the node would open data without authentication that was secured.

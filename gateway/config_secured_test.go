@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/gateway/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 

@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/gateway/internal/doctor"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/gateway/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/internal/base/osfile"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
-	"github.com/sluicemedia/sluice/internal/node/iceserver"
 )
 
 // warnOfExposure logs warnings for settings that are valid but unsafe.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/gateway/internal/node/events"
+	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/gateway/internal/room/webhook"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
-	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
 func (c *Config) checkWebhooks() error {

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/gateway/internal/broadcast/encoder"
+	"github.com/sluicemedia/sluice/gateway/internal/doctor"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
-	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/internal/media/frames"
 )
 
 func (c *Config) encoder(node string, log *slog.Logger) encoder.Config {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/gateway/test/fixture"
 )
 
 func withoutOpen(c *gateway.Config) { c.Open = false }

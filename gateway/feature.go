@@ -6,11 +6,11 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/node/metrics"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // feature connects a component that builds on the rooms to the rest of the node. Each

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
 )
 
 // The sinks of analytics events wait at the same time, and only after the source has flushed.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/gateway/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"

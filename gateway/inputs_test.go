@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/gateway/test/fixture"
 )
 
 func TestBroadcastSettings(t *testing.T) {

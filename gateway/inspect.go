@@ -1,6 +1,6 @@
 package gateway
 
-import "github.com/sluicemedia/sluice/internal/analytics/schema"
+import "github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
 
 // showComponents shows a test the components whose state the HTTP API does not expose.
 func (g *Gateway) showComponents() {

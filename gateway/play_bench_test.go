@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // BenchmarkPlay measures a WHEP POST from a browser's offer to the 201 response,
 // without net/http and without closing the session.
 func BenchmarkPlay(b *testing.B) {
-	offer, err := os.ReadFile("../session/testdata/offers/chromium-156-whep-play.sdp")
+	offer, err := os.ReadFile("../internal/rtc/session/testdata/offers/chromium-156-whep-play.sdp")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/api/listener"
+	"github.com/sluicemedia/sluice/gateway/internal/api/listener"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/dial"
+	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
+	"github.com/sluicemedia/sluice/gateway/internal/room/drain"
 	"github.com/sluicemedia/sluice/internal/base/flagvalue"
-	"github.com/sluicemedia/sluice/internal/bridge/dial"
-	"github.com/sluicemedia/sluice/internal/node/metrics"
-	"github.com/sluicemedia/sluice/internal/room/drain"
 )
 
 // reloader reloads the configuration on a signal or when one of its files changes. Only

@@ -19,9 +19,9 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/gateway/internal/doctor"
+	"github.com/sluicemedia/sluice/gateway/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )

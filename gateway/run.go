@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/api/listener"
-	"github.com/sluicemedia/sluice/internal/node/scavenger"
-	"github.com/sluicemedia/sluice/internal/room/drain"
+	"github.com/sluicemedia/sluice/gateway/internal/api/listener"
+	"github.com/sluicemedia/sluice/gateway/internal/node/scavenger"
+	"github.com/sluicemedia/sluice/gateway/internal/room/drain"
 )
 
 // httpStopTimeout limits the wait for running requests, so that a single node stops within 2 s.

@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/node/access"
+	"github.com/sluicemedia/sluice/gateway/internal/node/iceserver"
+	"github.com/sluicemedia/sluice/gateway/internal/room/webhook"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
-	"github.com/sluicemedia/sluice/internal/node/access"
-	"github.com/sluicemedia/sluice/internal/node/iceserver"
 )
 
 // secrets holds the keys, tokens, certificate, ICE servers and countries that a reload

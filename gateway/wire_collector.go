@@ -1,10 +1,10 @@
 package gateway
 
 import (
-	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/analytics"
-	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/gateway/internal/node/events"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // newCollector creates the source of analytics events, or returns nil if they have no

@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/api/control"
-	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
-	"github.com/sluicemedia/sluice/internal/room"
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/broadcast/dvr"
+	"github.com/sluicemedia/sluice/gateway/internal/room"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 // openDVR creates the storage of the rooms' past. It comes before HLS, so that both find the cached
@@ -28,7 +28,7 @@ func openDVR(g *Gateway) (_ feature, err error) {
 	if g.cfg.DVRStore != "" {
 		bucket := g.cfg.dvrStore()
 		bucket.Log = g.log
-		cfg.Store, err = store.Open(bucket)
+		cfg.Store, err = objectstore.Open(bucket)
 		if err != nil {
 			return feature{}, settingError("dvr-store", err)
 		}

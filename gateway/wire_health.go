@@ -3,9 +3,9 @@ package gateway
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/api/control"
-	"github.com/sluicemedia/sluice/internal/room/health"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/room/health"
 )
 
 // refusalLife is how long a refused encoder explains why its room is offline.

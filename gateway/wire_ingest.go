@@ -8,16 +8,16 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/sluicemedia/sluice/gateway/ports"
-	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/admit"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/ingest"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/rtmp"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/srt"
+	"github.com/sluicemedia/sluice/gateway/internal/node/ports"
+	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/base/pending"
-	"github.com/sluicemedia/sluice/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/bridge/admit"
-	"github.com/sluicemedia/sluice/internal/bridge/ingest"
-	"github.com/sluicemedia/sluice/internal/bridge/rtmp"
-	"github.com/sluicemedia/sluice/internal/bridge/srt"
-	"github.com/sluicemedia/sluice/internal/node/problem"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // openIngest creates the publisher of other protocols. A node without their listeners needs it

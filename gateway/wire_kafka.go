@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/analytics/kafka"
-	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/kafka"
+	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
 )
 
 // openKafka starts the export to Kafka.

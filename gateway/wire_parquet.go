@@ -3,8 +3,8 @@ package gateway
 import (
 	"context"
 
-	"github.com/sluicemedia/sluice/internal/analytics/parquet"
-	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/parquet"
+	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
 )
 
 // openParquet starts the export of Parquet files.

@@ -3,8 +3,8 @@ package gateway
 import (
 	"sync/atomic"
 
+	"github.com/sluicemedia/sluice/gateway/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
-	"github.com/sluicemedia/sluice/internal/broadcast/dvr"
 	"github.com/sluicemedia/sluice/recording"
 )
 

@@ -5,12 +5,12 @@ import (
 	"net"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/api/control"
-	"github.com/sluicemedia/sluice/internal/bridge/dial"
-	"github.com/sluicemedia/sluice/internal/bridge/remote"
-	"github.com/sluicemedia/sluice/internal/bridge/restream"
-	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/dial"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/remote"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/restream"
+	"github.com/sluicemedia/sluice/gateway/internal/room"
 )
 
 // openRemotes creates the sources and destinations.

@@ -1,11 +1,11 @@
 package gateway
 
 import (
-	"github.com/sluicemedia/sluice/internal/analytics"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/api/control"
-	"github.com/sluicemedia/sluice/internal/api/media"
-	"github.com/sluicemedia/sluice/internal/room/audience"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/api/media"
+	"github.com/sluicemedia/sluice/gateway/internal/room/audience"
 )
 
 // openReports accepts the reports of players, and counts the audience of rooms.

@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/analytics/rollup"
-	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/analytics/summary"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/api/control"
-	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/rollup"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/gateway/internal/analytics/summary"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
 )
 
 // rollupsStopTimeout limits the hand-over, which takes up to 10 s, and the last write.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/gateway/ports"
-	"github.com/sluicemedia/sluice/internal/bridge/rtspout"
+	"github.com/sluicemedia/sluice/gateway/internal/bridge/rtspout"
+	"github.com/sluicemedia/sluice/gateway/internal/node/ports"
 )
 
 // openRTSP creates the server for RTSP viewers.

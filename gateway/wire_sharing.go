@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/api"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
+	"github.com/sluicemedia/sluice/gateway/internal/calls/presence"
+	"github.com/sluicemedia/sluice/gateway/internal/node/events"
+	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
+	"github.com/sluicemedia/sluice/gateway/internal/room/share"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
-	"github.com/sluicemedia/sluice/internal/calls/presence"
-	"github.com/sluicemedia/sluice/internal/node/metrics"
-	"github.com/sluicemedia/sluice/internal/room/share"
 )
 
 // openSharing tells the participants of shared recordings, on their streams and by webhook.

@@ -3,10 +3,10 @@ package gateway
 import (
 	"fmt"
 
-	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/gateway/internal/node/load"
+	"github.com/sluicemedia/sluice/gateway/internal/room/uplink"
 	"github.com/sluicemedia/sluice/internal/base/flagvalue"
-	"github.com/sluicemedia/sluice/internal/room/uplink"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // maxEgress returns --max-egress in bit/s, or 0 if the capacity is learned.

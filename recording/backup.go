@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/recording/store"
 )
 
 const (
@@ -258,7 +258,7 @@ func (b *backup) upload(ctx context.Context, key string) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	_, err = b.cfg.Store.Put(ctx, store.Upload{
+	_, err = b.cfg.Store.Put(ctx, objectstore.Upload{
 		Key: key, File: f.Name(), Type: "application/x-tar",
 		Trouble: func(err error, _ time.Duration) { cancel(err) },
 	})

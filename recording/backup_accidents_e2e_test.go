@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/objectstore/storetest"
 	"github.com/sluicemedia/sluice/recording"
-	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
 // recordAudio is like record, and cheap enough for many minutes.

@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
+	"github.com/sluicemedia/sluice/internal/base/objectstore/storetest"
 	"github.com/sluicemedia/sluice/internal/test/simstore"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recorder"
-	"github.com/sluicemedia/sluice/recording/store"
-	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
 const (
@@ -42,9 +42,9 @@ func runBackup(t *testing.T, test func(b backupFixture, n *node)) {
 func withBackup(t *testing.T, s3 *simstore.Server) func(*recording.Config) {
 	t.Helper()
 	return func(c *recording.Config) {
-		cfg := store.DefaultConfig()
+		cfg := objectstore.DefaultConfig()
 		cfg.URL, cfg.AccessKey, cfg.SecretKey, cfg.Region = s3.URL, s3.AccessKey, s3.SecretKey, "us-east-1"
-		s, err := store.Open(cfg)
+		s, err := objectstore.Open(cfg)
 		if err != nil {
 			t.Error(err)
 		}

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 	"github.com/sluicemedia/sluice/recording/finisher"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/recording/store"
 )
 
 // backupEvidence says which chunks a recording stands for. An ID does not: the node that writes a
@@ -106,7 +106,7 @@ func (c *Config) isIntactInStore(ctx context.Context, m *Manifest) (bool, error)
 		return false, nil
 	}
 	sizes := map[string]int64{}
-	err := c.Store.Walk(ctx, m.Room, m.ID, func(o store.Listed) error {
+	err := c.Store.Walk(ctx, m.Room, m.ID, func(o objectstore.Listed) error {
 		sizes[o.Name] = o.Size
 		return nil
 	})

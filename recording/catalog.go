@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 const (
@@ -179,7 +179,7 @@ func (c *Catalog) open(ctx context.Context, id string, n int, kind fileKind) (*F
 
 // read fetches a manifest and updates the index. An unreadable one yields a placeholder.
 func (c *Catalog) read(ctx context.Context, item catalogItem) (record, error) {
-	key := store.Key(item.room, item.id, manifestFile)
+	key := objectstore.Key(item.room, item.id, manifestFile)
 	data, err := c.cfg.Store.Get(ctx, key, maxManifest)
 	var r record
 	switch {
@@ -211,7 +211,7 @@ func (c *Catalog) read(ctx context.Context, item catalogItem) (record, error) {
 // isObjectRefusal reports whether the store refused an object because of its permissions, storage
 // class or encryption, so that other objects may still be readable.
 func isObjectRefusal(err error) bool {
-	refused, ok := errors.AsType[*store.RefusedError](err)
+	refused, ok := errors.AsType[*objectstore.RefusedError](err)
 	return ok && (strings.HasPrefix(refused.Code, "KMS.") ||
 		slices.Contains([]string{"AccessDenied", "InvalidObjectState", "InvalidRequest"}, refused.Code))
 }

@@ -15,24 +15,24 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store"
-	"github.com/sluicemedia/sluice/recording/store/storetest"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
+	"github.com/sluicemedia/sluice/internal/base/objectstore/storetest"
 )
 
 // bucket is an S3 server with recordings that no running archive has uploaded.
 type bucket struct {
 	*storetest.Server
 	t     *testing.T
-	store *store.Store
+	store *objectstore.Store
 }
 
 func newBucket(t *testing.T) *bucket {
 	t.Helper()
 	b := &bucket{Server: storetest.Start(t), t: t}
-	cfg := store.DefaultConfig()
+	cfg := objectstore.DefaultConfig()
 	cfg.URL, cfg.AccessKey, cfg.SecretKey = b.URL, b.AccessKey, b.SecretKey
 	var err error
-	b.store, err = store.Open(cfg)
+	b.store, err = objectstore.Open(cfg)
 	b.must(err)
 	t.Cleanup(b.store.Close)
 	return b
@@ -49,7 +49,7 @@ func (b *bucket) put(key, content string) {
 	b.t.Helper()
 	file := filepath.Join(b.t.TempDir(), "object")
 	b.must(os.WriteFile(file, []byte(content), 0o600))
-	_, err := b.store.Put(b.t.Context(), store.Upload{Key: key, File: file})
+	_, err := b.store.Put(b.t.Context(), objectstore.Upload{Key: key, File: file})
 	b.must(err)
 }
 
@@ -70,7 +70,7 @@ func (b *bucket) add(node string, age, keep int) (id string) {
 func (b *bucket) addOwn(dir string, age int) (id string) {
 	b.t.Helper()
 	id = b.add("self", age, 0)
-	key := store.Key("demo", id, manifestFile)
+	key := objectstore.Key("demo", id, manifestFile)
 	r, err := decodeRecord(b.Object(key))
 	b.must(err)
 	r.Store = b.store.URL(key)
@@ -82,7 +82,7 @@ func (b *bucket) addOwn(dir string, age int) (id string) {
 func (b *bucket) remove(id string, names ...string) {
 	b.t.Helper()
 	for _, name := range names {
-		b.must(b.store.Delete(b.t.Context(), store.Key("demo", id, name)))
+		b.must(b.store.Delete(b.t.Context(), objectstore.Key("demo", id, name)))
 	}
 }
 

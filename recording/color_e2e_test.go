@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/room/compose"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/recording/compose"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
-	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // changingColor returns a sender with a second of one color, and then three of another.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/room/compose"
 	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/recording/compose"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store/storetest"
+	"github.com/sluicemedia/sluice/internal/base/objectstore/storetest"
 )
 
 // endlessComposer never finishes.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/recording/store"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // Config configures an Archive.
@@ -16,8 +16,8 @@ type Config struct {
 	Dir    string // directory of the recordings; created with the first recording
 	Node   string // name of this node
 	Rooms  *sfu.Rooms
-	Store  *store.Store // destination of finished recordings, closed by Close; if nil, they stay in Dir
-	FFmpeg string       // path of ffmpeg, which creates thumbnails; "" disables them
+	Store  *objectstore.Store // destination of finished recordings, closed by Close; if nil, they stay in Dir
+	FFmpeg string             // path of ffmpeg, which creates thumbnails; "" disables them
 	Log    *slog.Logger
 	// MaxPixels is the largest video that gets a thumbnail, as width times height. Zero means 4096 by 2160.
 	MaxPixels int

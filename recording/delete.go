@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 // deletedSuffix marks a directory that is being deleted.
@@ -143,7 +143,7 @@ func (a *Archive) deleteBackup(ctx context.Context, r *record, e *entry, why rea
 
 // selectDeletable returns the objects of a backup that a reason covers. It selects all chunks of the
 // recording or none, because each is useless without those before it.
-func (a *Archive) selectDeletable(ctx context.Context, b *storedBackup, r *record, why reason) (objects []store.Listed, err error) {
+func (a *Archive) selectDeletable(ctx context.Context, b *storedBackup, r *record, why reason) (objects []objectstore.Listed, err error) {
 	var successors []storedChunk
 	if r.FormerID != "" { // the later legs can still be recovered
 		successors = b.cutAtLeg(len(r.Nodes))
@@ -152,7 +152,7 @@ func (a *Archive) selectDeletable(ctx context.Context, b *storedBackup, r *recor
 		objects = a.selectInterruptedUpload(b, r, why)
 	}
 	for _, c := range b.chunks {
-		objects = append(objects, store.Listed{Name: c.String(), Size: c.size})
+		objects = append(objects, objectstore.Listed{Name: c.String(), Size: c.size})
 	}
 	if len(objects) == 0 {
 		return nil, nil
@@ -180,7 +180,7 @@ func (a *Archive) selectDeletable(ctx context.Context, b *storedBackup, r *recor
 
 // selectInterruptedUpload returns the files that a lost node had uploaded, which go with the recovered
 // recording. If its backup had stopped early, they are the only copy of the rest, and it returns none.
-func (a *Archive) selectInterruptedUpload(b *storedBackup, r *record, why reason) []store.Listed {
+func (a *Archive) selectInterruptedUpload(b *storedBackup, r *record, why reason) []objectstore.Listed {
 	var bytes int64
 	for _, o := range b.files {
 		bytes += o.Size
@@ -211,7 +211,7 @@ func (a *Archive) supersedes(ctx context.Context, r *record, b *storedBackup, su
 // deleteObjects deletes the objects of a stored recording. It lists them, because the manifest may
 // be unreadable.
 func (c *Catalog) deleteObjects(ctx context.Context, m *Manifest) error {
-	err := c.cfg.Store.Walk(ctx, m.Room, m.ID, func(o store.Listed) error {
+	err := c.cfg.Store.Walk(ctx, m.Room, m.ID, func(o objectstore.Listed) error {
 		if o.Name == manifestFile {
 			return nil
 		}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/mp4"
 	"github.com/sluicemedia/sluice/recording"
-	"github.com/sluicemedia/sluice/recording/mp4"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 

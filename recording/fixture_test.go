@@ -21,12 +21,12 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
-	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/finisher"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // These tests send RTP through real rooms into real files, on the clock of

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/mp4"
+	"github.com/sluicemedia/sluice/internal/media/mp4"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/pion/rtp"
 
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 func (n *node) mute(at time.Duration, m sfu.Muted) {

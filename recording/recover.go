@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 	"github.com/sluicemedia/sluice/internal/base/osfile"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/recording/store"
 )
 
 // A backup whose node is lost becomes a recording with a new ID. So the node needs no fencing: if
@@ -46,8 +46,8 @@ func (a *Archive) runRecovery(ctx context.Context) {
 
 // recoverOrphans lists the store, and examines each backup that is no longer written.
 func (a *Archive) recoverOrphans(ctx context.Context) error {
-	newest := map[string]store.Listed{} // by ID
-	err := a.cfg.Store.Walk(ctx, "", "", func(o store.Listed) error {
+	newest := map[string]objectstore.Listed{} // by ID
+	err := a.cfg.Store.Walk(ctx, "", "", func(o objectstore.Listed) error {
 		if _, isChunk := parseChunkID(o.Name); isChunk && isValidID(o.ID) && !o.Modified.Before(newest[o.ID].Modified) {
 			newest[o.ID] = o
 		}

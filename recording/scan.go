@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 const (
@@ -103,7 +103,7 @@ func (c *Catalog) scan(ctx context.Context) error {
 	// that they include no later upload.
 	unlisted, unlistedLocal := c.snapshot(), c.archive.storedIDs()
 	var unread []catalogItem
-	err := c.cfg.Store.Walk(ctx, "", "", func(o store.Listed) error {
+	err := c.cfg.Store.Walk(ctx, "", "", func(o objectstore.Listed) error {
 		delete(unlistedLocal, o.ID)
 		if o.Name != manifestFile || !isValidID(o.ID) {
 			return nil

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/errno"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // Start starts recording a room, as recorder.Config.Announced describes. It returns ErrNotLive,

@@ -8,15 +8,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 // storedBackup is a listing of the objects of one recording ID.
 type storedBackup struct {
-	store    *store.Store
+	store    *objectstore.Store
 	room, id string
-	chunks   []storedChunk  // in order
-	files    []store.Listed // the other objects
+	chunks   []storedChunk        // in order
+	files    []objectstore.Listed // the other objects
 }
 
 // storedChunk is a chunk in a listing.
@@ -35,9 +35,9 @@ func (c chunkID) compare(other chunkID) int {
 	return cmp.Or(cmp.Compare(c.leg, other.leg), cmp.Compare(c.number, other.number))
 }
 
-func listBackup(ctx context.Context, s *store.Store, room, id string) (*storedBackup, error) {
+func listBackup(ctx context.Context, s *objectstore.Store, room, id string) (*storedBackup, error) {
 	b := &storedBackup{store: s, room: room, id: id}
-	err := s.Walk(ctx, room, id, func(o store.Listed) error {
+	err := s.Walk(ctx, room, id, func(o objectstore.Listed) error {
 		if c, ok := parseChunkID(o.Name); ok {
 			b.chunks = append(b.chunks, storedChunk{c, o.Size, o.Modified})
 		} else {
@@ -71,7 +71,7 @@ func (b *storedBackup) cutAtLeg(leg int) (rest []storedChunk) {
 
 // hasManifest reports whether a recording is stored under the ID.
 func (b *storedBackup) hasManifest() bool {
-	return slices.ContainsFunc(b.files, func(o store.Listed) bool { return o.Name == manifestFile })
+	return slices.ContainsFunc(b.files, func(o objectstore.Listed) bool { return o.Name == manifestFile })
 }
 
 // newest returns the time of the last upload. The backup must have a chunk.
@@ -79,9 +79,9 @@ func (b *storedBackup) newest() time.Time {
 	return slices.MaxFunc(b.chunks, func(x, y storedChunk) int { return x.modified.Compare(y.modified) }).modified
 }
 
-func (b *storedBackup) key(name string) string { return store.Key(b.room, b.id, name) }
+func (b *storedBackup) key(name string) string { return objectstore.Key(b.room, b.id, name) }
 
-func (b *storedBackup) open(ctx context.Context, c chunkID) (*store.Reader, error) {
+func (b *storedBackup) open(ctx context.Context, c chunkID) (*objectstore.Reader, error) {
 	return b.store.Open(ctx, b.key(c.String()))
 }
 

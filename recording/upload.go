@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/store"
+	"github.com/sluicemedia/sluice/internal/base/objectstore"
 )
 
 // storedFile is the local copy of the manifest to upload. Unlike manifestFile, it
@@ -43,7 +43,7 @@ func (m *Manifest) mutableObjects() (list []object) {
 	return append(list, object{storedFile, m.key(manifestFile), "application/json", ""})
 }
 
-func (m *Manifest) key(name string) string { return store.Key(m.Room, m.ID, name) }
+func (m *Manifest) key(name string) string { return objectstore.Key(m.Room, m.ID, name) }
 
 // upload uploads a recording, however long that takes, and then removes the local media
 // files. For one that is stored already, it uploads what composing has changed.
@@ -87,7 +87,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 				return err
 			}
 		}
-		got, err := a.cfg.Store.Put(ctx, store.Upload{Key: o.key, File: filepath.Join(e.dir, o.file), Type: o.mediaType, Trouble: onRetry})
+		got, err := a.cfg.Store.Put(ctx, objectstore.Upload{Key: o.key, File: filepath.Join(e.dir, o.file), Type: o.mediaType, Trouble: onRetry})
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 // would name the store, and the key of an object that may be of another room.
 func storeMessage(err error) string {
 	const seeLog = "the node's log says why"
-	if refused, ok := errors.AsType[*store.RefusedError](err); ok && refused.Code != "" {
+	if refused, ok := errors.AsType[*objectstore.RefusedError](err); ok && refused.Code != "" {
 		return "the store refused the request: " + refused.Code + "; " + cmp.Or(refused.Advice, seeLog)
 	}
 	return "a request to the store failed; " + seeLog

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/media/mp4"
 	"github.com/sluicemedia/sluice/recording/finisher"
-	"github.com/sluicemedia/sluice/recording/mp4"
 )
 
 // Errors returned by Verify.

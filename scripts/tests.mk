@@ -1,4 +1,4 @@
-# The test tiers, included by the Makefile. internal/test/README.md describes them.
+# The test tiers, included by the Makefile. gateway/test/README.md describes them.
 # They need Go and, once, root on Debian for scripts/deps.
 
 export SLUICE_TOOLS ?= $(CURDIR)/.tools
@@ -13,7 +13,7 @@ export GORACE ?= atexit_sleep_ms=0
 
 # Packages. PKG narrows every list.
 
-PKG ?= $(if $(SUITE),./internal/test/e2e/$(SUITE),./...)
+PKG ?= $(if $(SUITE),./gateway/test/e2e/$(SUITE),./...)
 ALL_TAGS := e2e,long,bench
 PACKAGES = $(subst $(shell go list -m),.,$(shell go list -e -find -tags=$(ALL_TAGS) $(PKG)))
 UNTAGGED = $(subst $(shell go list -m),.,$(shell go list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG)))
@@ -21,11 +21,11 @@ UNTAGGED = $(subst $(shell go list -m),.,$(shell go list -e -f '{{if or .TestGoF
 packages_with = $(filter $(patsubst %/,%,$(dir $(shell grep -rlE --include='*.go' --exclude-dir='.?*' '$(1)' .))),$(PACKAGES))
 
 # Tests of whole nodes, and tools. make test runs them without the race detector.
-TOOLS := ./internal/test/% ./internal/cli ./bench ./bench/% ./conformance ./conformance/% ./scripts/%
+TOOLS := ./gateway/test/% ./internal/test/% ./gateway/cli ./internal/bench ./internal/bench/% ./conformance ./conformance/% ./scripts/%
 # Their tests with the tag e2e are bound by the CPU, so they run apart from those in real time.
-SIMULATED := ./internal/test/integration/% ./internal/test/simulation ./internal/test/fidelity ./internal/test/accidents ./cluster ./egress/adapt
+SIMULATED := ./gateway/test/integration/% ./gateway/test/simulation ./gateway/test/fidelity ./gateway/test/accidents ./cluster ./internal/rtc/egress/adapt
 # Their tests with the tag e2e are in other processes, where the race detector sees nothing.
-EXTERNAL := ./internal/test/e2e/% ./internal/test/doctest ./internal/test/greedy ./internal/test/platforms ./conformance/mutant \
+EXTERNAL := ./gateway/test/e2e/% ./gateway/test/doctest ./gateway/test/greedy ./gateway/test/platforms ./conformance/mutant \
 	./deploy ./deploy/% ./recording ./scripts/% ./web
 SIZED = $(call packages_with,testwait\.Size)
 # They have tests with the tag long that need no e2e.
@@ -51,12 +51,12 @@ stage.test-unit = $(call gotest,,$(if $(SKIPPED),$(filter -run=% $(addprefix $(s
 stage.test-sim = $(call gotest,-tags=e2e -only-tag=e2e -timeout=15m,$(filter $(SIMULATED),$(PACKAGES)))
 stage.test-e2e = $(call gotest,-tags=e2e -only-tag=e2e -p=2 -timeout=15m,$(filter-out $(SIMULATED),$(PACKAGES)))
 # These tests wait for events, so two packages run at a time. Those with a control run alone.
-stage.long-e2e = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -skip=^Test(E2EControl|E2ESoak|Screenshots) -p=2 -timeout=30m,$(filter-out ./internal/test/platforms,$(PACKAGES)))
+stage.long-e2e = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -skip=^Test(E2EControl|E2ESoak|Screenshots) -p=2 -timeout=30m,$(filter-out ./gateway/test/platforms,$(PACKAGES)))
 stage.long-control = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -only-prefix=TestE2EControl -p=1 -timeout=30m,$(PKG))
 stage.long-race = $(call gotest,$(RACE) -tags=e2e$(comma)long -skip=^TestE2E -timeout=60m,$(LATE_RACE_PKG))
 stage.release-full = SLUICE_LONG=1 $(call gotest,-tags=e2e -p=1 -timeout=120m,$(SIZED))
 stage.soak = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -only-prefix=TestE2ESoak -p=1 -timeout=120m,$(PKG))
-stage.test-platforms = $(call gotest,-tags=e2e$(comma)long -timeout=45m,$(filter ./internal/test/platforms,$(PACKAGES)))
+stage.test-platforms = $(call gotest,-tags=e2e$(comma)long -timeout=45m,$(filter ./gateway/test/platforms,$(PACKAGES)))
 stage.bench-cost = SLUICE_LONG=1 $(call gotest,-tags=$(ALL_TAGS) -only-tag=bench -skip=^TestBesideCoturn -p=1 -timeout=60m,$(PKG))
 
 comma := ,
@@ -69,7 +69,7 @@ stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
 test: deps testsum ## lint, the race detector, simulations and real clients; this is CI
 	@$(TESTSUM) $(call stages,lint test-race test-unit test-sim test-e2e)
 
-test-long: deps testsum ## the long end-to-end tests; SUITE=calls runs all tests of one folder of internal/test/e2e
+test-long: deps testsum ## the long end-to-end tests; SUITE=calls runs all tests of one folder of gateway/test/e2e
 	@$(TESTSUM) $(call stages,$(if $(SUITE),test-e2e) long-e2e long-control long-race)
 
 test-release: CHECKS := foreign workflows
@@ -117,7 +117,7 @@ bench-cost: deps-mediamtx
 ##@ Other checks
 
 paired: ## Sluice under load, beside a naive forwarder and the last release; PAIRED="-full -out DIR" runs all scenarios with long windows
-	go run ./bench/paired -check $(PAIRED)
+	go run ./internal/bench/paired -check $(PAIRED)
 
 bench-turn: deps-coturn ## the cost of relaying a packet with TURN, compared with coturn
 	go test -tags=$(ALL_TAGS) -count=1 -v -run=^TestBesideCoturn ./turnsrv

@@ -26,8 +26,8 @@ import (
 	"github.com/pion/stun/v4"
 
 	udpsocket "github.com/sluicemedia/sluice/internal/base/udp"
+	sessions "github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
-	sessions "github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 

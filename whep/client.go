@@ -7,7 +7,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // Client opens WHEP sessions at any WHEP endpoint.

@@ -3,7 +3,7 @@ package whep
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
 const (

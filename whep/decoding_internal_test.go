@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
 // Each word of a case is one second. Its digit is the number of keyframe requests, k a keyframe,

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 func TestViewerWithoutSourceCodec(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/reach"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/session/sse"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sse"
 )
 
 // Endpoint handles WHEP requests.

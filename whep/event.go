@@ -3,8 +3,8 @@ package whep
 import (
 	"net/http"
 
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/session/sse"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sse"
 )
 
 // EventType names an event of a session (WHEP events extension).

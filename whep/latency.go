@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // Latency is a viewer's choice between low delay and smooth playback. A session keeps the

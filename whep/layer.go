@@ -9,8 +9,8 @@ import (
 	"strconv"
 
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 const relLayer = "urn:ietf:params:whep:ext:core:layer"

@@ -12,8 +12,8 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // events reads a session's event stream until it ends.

@@ -3,7 +3,7 @@ package whep
 import (
 	"net/url"
 
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // PlaybackOf returns what a POST with the given query asks for, as far as that is known

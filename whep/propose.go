@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 // counterOffer is the preference (RFC 7240) of a viewer that can answer a

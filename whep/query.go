@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/internal/base/name"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // BudgetParameter is the query parameter of a POST with which a client groups its sessions

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 const testBudget = "budget=0123456789abcdef"

@@ -1,6 +1,6 @@
 package whep
 
-import "github.com/sluicemedia/sluice/sfu"
+import "github.com/sluicemedia/sluice/internal/rtc/sfu"
 
 // Layer describes the video layer that a viewer receives, and why. It is the data of
 // EventLayer.

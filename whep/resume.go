@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // ResumeParameter is the query parameter of a POST that carries the result of

@@ -5,9 +5,9 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // sink returns the viewer's sink for a kind of media, or nil if it does not receive

@@ -7,8 +7,8 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 type discardingSocket struct{}

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/internal/base/name"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 const problemField = "field-invalid"

@@ -4,10 +4,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/session/sse"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sse"
 )
 
 // viewer holds the subscription and the event state of a viewer's session.

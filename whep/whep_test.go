@@ -15,10 +15,10 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/endpointtest"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/sfu"
 	"github.com/sluicemedia/sluice/whep"
 )
 

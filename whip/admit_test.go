@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
 func TestSlowReadersDoNotBlockAdmission(t *testing.T) {

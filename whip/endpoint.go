@@ -14,9 +14,9 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/reach"
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/session/sse"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sse"
 )
 
 // mainPublication is the default publication name.

@@ -1,8 +1,8 @@
 package whip
 
 import (
-	"github.com/sluicemedia/sluice/session/sse"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/sse"
 )
 
 // publisher holds the event streams and the claim of a publisher's session.

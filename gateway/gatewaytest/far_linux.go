@@ -20,7 +20,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
 )

@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/test/inspect"
 	"github.com/sluicemedia/sluice/internal/base/hlsjs"
-	"github.com/sluicemedia/sluice/internal/test/inspect"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // Node is a node that runs in this process.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
-	"github.com/sluicemedia/sluice/session"
 )
 
 // OBS publishes, is disconnected by close_notify, reconnects with the same SSRCs, and

@@ -11,7 +11,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
-	"github.com/sluicemedia/sluice/sfu/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 )
 
 // Player simulates a browser that receives the video of FakeEncoders. It sends NACKs

@@ -1,4 +1,2 @@
-// Package media groups the packages that handle whole frames for every protocol and output:
-// they turn tracks into frames and back, and make one stream of changing tracks. They may
-// import the groups calls, room, node and base, and the public libraries.
+// Package media groups the formats of packets, frames and files. They know nothing of connections or rooms.
 package media

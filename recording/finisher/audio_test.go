@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/frames"
 	"github.com/sluicemedia/sluice/recording/finisher"
-	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

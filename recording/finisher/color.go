@@ -1,8 +1,8 @@
 package finisher
 
 import (
-	"github.com/sluicemedia/sluice/recording/frames"
-	"github.com/sluicemedia/sluice/sfu/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/frames"
 )
 
 // setDominantColor gives a track the outer color of most frames. Players use one for a whole file.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"sort"
 
-	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/internal/media/frames"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

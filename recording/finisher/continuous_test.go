@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/internal/media/frames"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/osfile"
-	"github.com/sluicemedia/sluice/recording/frames"
-	"github.com/sluicemedia/sluice/recording/matroska"
-	"github.com/sluicemedia/sluice/recording/mp4"
+	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/media/matroska"
+	"github.com/sluicemedia/sluice/internal/media/mp4"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

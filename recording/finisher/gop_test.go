@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/media/mp4"
 	"github.com/sluicemedia/sluice/recording/finisher"
-	"github.com/sluicemedia/sluice/recording/frames"
-	"github.com/sluicemedia/sluice/recording/mp4"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

@@ -1,8 +1,8 @@
 package finisher
 
 import (
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 // Part describes one finished file. Times are in milliseconds from the start of the

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/aac"
-	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/internal/media/frames"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

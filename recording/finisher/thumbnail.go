@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"github.com/pion/rtp"
 
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // batches delivers packets only at multiples of maxBatchDelay.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // droppedTrack holds the arguments of MarkDroppedTrack.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // Limits on a feed's queue, which is larger than a keyframe cache. What exceeds them

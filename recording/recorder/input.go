@@ -3,11 +3,11 @@ package recorder
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // publisher records one session, or its audio and one of its layers. It is owned by the

@@ -14,13 +14,13 @@ import (
 	"github.com/pion/rtp"
 	"go.uber.org/goleak"
 
-	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testledger"
-	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/recording/spool"
-	"github.com/sluicemedia/sluice/sfu"
 )
 
 // The recorder's handling of publishers is tested end to end in package recording.

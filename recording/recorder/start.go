@@ -3,7 +3,7 @@ package recorder
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 

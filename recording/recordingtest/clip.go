@@ -16,7 +16,7 @@ import (
 	"github.com/pion/rtp/codecs"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/sfu/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 )
 
 // Clip is one second of media that is sent in a loop. Video has 30 frames, of which the

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"image"
 	"image/png"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -21,10 +20,9 @@ import (
 // is skipped, or fails when SLUICE_REQUIRE_ALL is set.
 func Program(t testing.TB) string {
 	t.Helper()
-	for _, dir := range []string{os.Getenv("SLUICE_TOOLS"), ".tools", "../.tools", "../../.tools"} {
-		if path, err := exec.LookPath(filepath.Join(dir, "clients", "ffmpeg")); err == nil {
-			return path
-		}
+	path, err := exec.LookPath(filepath.Join(testenv.ToolDir(t), "clients", "ffmpeg"))
+	if err == nil {
+		return path
 	}
 	testenv.Missing(t, "ffmpeg: run scripts/deps")
 	return ""

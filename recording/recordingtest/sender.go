@@ -9,7 +9,7 @@ import (
 	"github.com/pion/rtp"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/sfu/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 )
 
 // Sink receives the packets and sender reports of a Sender.

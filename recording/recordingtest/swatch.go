@@ -6,7 +6,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/sluicemedia/sluice/sfu/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
 )
 
 // ColorID is the ID of the color-space extension in the packets of a Sender.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/recording/frames"
-	"github.com/sluicemedia/sluice/sfu/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/bitstream"
+	"github.com/sluicemedia/sluice/internal/media/frames"
 )
 
 // Track kinds.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/osfile"
-	"github.com/sluicemedia/sluice/recording/frames"
-	"github.com/sluicemedia/sluice/recording/matroska"
+	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/media/matroska"
 )
 
 // ErrUnreadable means that a file is not a spool file or its header is damaged.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/recording/frames"
-	"github.com/sluicemedia/sluice/recording/matroska"
+	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/media/matroska"
 )
 
 // Suffix is the file name extension of spool files.

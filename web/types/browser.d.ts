@@ -1,7 +1,7 @@
 // Browser features that TypeScript's DOM library lacks, and the pages' own global.
 
 interface Window {
-  /** Hooks for tests and support; internal/test/README.md lists them. */
+  /** Hooks for tests and support; gateway/test/README.md lists them. */
   sluice: Record<string, unknown>;
   /** Set by the build of hls.js that is not a module. */
   Hls?: typeof import('hls.js').default;

@@ -32,7 +32,7 @@ func TestMemoryLimitFollowsPixels(t *testing.T) {
 // The limits hold for every child only while Tool.Start is the one place that starts a process.
 func TestNoOtherPackageStartsProcesses(t *testing.T) {
 	root := testenv.ModuleDir(t)
-	exempt := regexp.MustCompile(`^(\.[^/]|scripts/|bench/paired/|internal/base/ffmpeg/|internal/test/testenv/|web/node_modules/)|(test|testdata)/|_test\.go$`)
+	exempt := regexp.MustCompile(`^(\.[^/]|scripts/|internal/bench/paired/|internal/base/ffmpeg/|internal/test/testenv/|web/node_modules/)|(test|testdata)/|_test\.go$`)
 	starts := regexp.MustCompile(`\b(exec\.(Command|Cmd)|(os|syscall)\.StartProcess|syscall\.(Fork)?Exec\b)`)
 	checked := 0
 	err := fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {

@@ -18,8 +18,8 @@ import (
 	"github.com/pion/logging"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/session"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // Server serves rooms and session URLs on loopback. The test adds its endpoint's

@@ -14,9 +14,9 @@ import (
 	"github.com/pion/srtp/v3"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/egress/adapt"
-	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
+	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 const profile = srtp.ProtectionProfileAeadAes128Gcm

@@ -21,7 +21,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 
-	"github.com/sluicemedia/sluice/recording/store/storetest"
+	"github.com/sluicemedia/sluice/internal/base/objectstore/storetest"
 )
 
 // Server is an S3 server with one bucket. Its methods may be called in virtual time.

@@ -19,7 +19,7 @@ func TestSystemErrorsArePortable(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && file != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules" || filepath.ToSlash(file) == "internal/test") {
+		if d.IsDir() && file != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules" || d.Name() == "test") {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(file, ".go") || ownSystem.MatchString(file) {

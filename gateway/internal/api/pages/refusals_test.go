@@ -1,0 +1,57 @@
+package pages_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	problems "github.com/sluicemedia/sluice/gateway/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+)
+
+// neverShown lists the problem types that no page shows to its user.
+var neverShown = []string{
+	// Answers to requests that a page does not send.
+	"method-not-allowed", "media-type", "json-malformed", "idempotency-key-malformed", "idempotency-key-reused", "alias-without-room",
+	"fragment-malformed", "sdp-direction", "sdp-too-many-tracks", "sdp-multiple-streams", "sdp-no-bundle", "sdp-no-rtcp-mux",
+	"dtls-setup", "events-unknown", "precondition-missing", "sdp-unexpected", "offer-unanswered", "rtsp-off",
+	// Answers about a running session, which the client handles by itself.
+	"stream-not-found", "too-many-streams", "other-identity", "token-not-newer", "direct-off", "layer-unknown", "precondition-failed",
+	// Answers to the browser's own downloads.
+	"range-invalid", "file-differs",
+}
+
+func TestEveryProblemTypeHasItsOwnText(t *testing.T) {
+	entry := regexp.MustCompile(`(?m)^  '?([a-z0-9-]+)'?: \['([^']+)'`)
+	explained := map[string]bool{}
+	files, err := filepath.Glob(filepath.Join(testenv.ModuleDir(t), "web/assets/*/refusals.js"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range files {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		byTitle := map[string]string{}
+		for _, match := range entry.FindAllStringSubmatch(string(content), -1) {
+			if other := byTitle[match[2]]; other != "" {
+				t.Errorf("%s: %s and %s have the same title", name, other, match[1])
+			}
+			byTitle[match[2]] = match[1]
+			explained[match[1]] = true
+		}
+	}
+	for _, kind := range problems.Types() {
+		if isListed := slices.Contains(neverShown, kind.Name); explained[kind.Name] == isListed {
+			t.Errorf("%s must be either in a refusals.js or in neverShown", kind.Name)
+		}
+		delete(explained, kind.Name)
+	}
+	delete(explained, "unconfirmed") // AdminAPI's own
+	for name := range explained {
+		t.Errorf("%s has a text, and is no problem type", name)
+	}
+}
