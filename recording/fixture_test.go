@@ -21,7 +21,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/recording"
@@ -224,7 +224,7 @@ func (b *fixture) publish(publication, identity string, nodes []*node, senders .
 		if w.onRequest != nil {
 			w.cfg.Codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
 		}
-		w.cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation, recordingtest.ColorID: egress.ExtensionColorSpace}
+		w.cfg.Extensions = map[uint8]packet.ExtensionKind{orientationID: packet.ExtensionOrientation, recordingtest.ColorID: packet.ExtensionColorSpace}
 		sending.Go(func() {
 			s.Run(b.Context(), b.epoch, w)
 			time.Sleep(ms)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
@@ -72,7 +73,7 @@ func (l Latency) retimesStart(q offerQuery, sections []session.ViewerSection) bo
 	var hasAudio, isBrowser bool
 	for _, s := range sections {
 		hasAudio = hasAudio || s.Kind == "audio"
-		isBrowser = isBrowser || s.Extensions[egress.ExtensionPlayoutDelay] != 0
+		isBrowser = isBrowser || s.Extensions[packet.ExtensionPlayoutDelay] != 0
 	}
 	return hasAudio && isBrowser
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
@@ -23,7 +24,7 @@ func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.
 		}
 		s := &sfu.Sink{Stream: stream, Format: section.Format, LacksProfile: section.LacksProfile}
 		if freezesWithRTX(section) {
-			restrictFormat(s, func(f *egress.Format) { f.RTXPayloadType, f.NACK = 0, f.NACK || f.RTXPayloadType != 0 })
+			restrictFormat(s, func(f *packet.Format) { f.RTXPayloadType, f.NACK = 0, f.NACK || f.RTXPayloadType != 0 })
 		}
 		return s
 	}
@@ -37,19 +38,19 @@ func freezesWithRTX(s session.ViewerSection) bool {
 	number, hasKind := strings.CutPrefix(s.MID, s.Kind)
 	isGStreamer := hasKind && number != "" && strings.Trim(number, "0123456789") == ""
 	// With these, the header of a retransmission may differ from the original's.
-	needsRTX := s.Extensions[egress.ExtensionTransportCC] != 0 || s.Extensions[egress.ExtensionPlayoutDelay] != 0
+	needsRTX := s.Extensions[packet.ExtensionTransportCC] != 0 || s.Extensions[packet.ExtensionPlayoutDelay] != 0
 	return isGStreamer && !needsRTX
 }
 
 // withoutRED makes a sink receive plain Opus.
 func withoutRED(s *sfu.Sink) {
-	restrictFormat(s, func(f *egress.Format) { f.REDPayloadType = 0 })
+	restrictFormat(s, func(f *packet.Format) { f.REDPayloadType = 0 })
 }
 
 // restrictFormat changes each format that a sink has negotiated.
-func restrictFormat(s *sfu.Sink, change func(*egress.Format)) {
+func restrictFormat(s *sfu.Sink, change func(*packet.Format)) {
 	negotiated := s.Format
-	s.Format = func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+	s.Format = func(c webrtc.RTPCodecCapability) (packet.Format, bool) {
 		f, ok := negotiated(c)
 		change(&f)
 		return f, ok

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
@@ -26,13 +27,13 @@ func TestOnlyGStreamerGetsNoRTX(t *testing.T) {
 	codec.RTPCodecCapability, codec.PayloadType = vp8, 96
 	for _, tt := range []struct {
 		name, mid  string
-		extensions map[egress.ExtensionKind]uint8
+		extensions map[packet.ExtensionKind]uint8
 		rtx        bool
 	}{
-		{"a browser", "1", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1, egress.ExtensionPlayoutDelay: 2}, true},
+		{"a browser", "1", map[packet.ExtensionKind]uint8{packet.ExtensionTransportCC: 1, packet.ExtensionPlayoutDelay: 2}, true},
 		{"a player without extensions", "1", nil, true},
 		{"a player with named sections", "video", nil, true},
-		{"GStreamer with transport-cc", "video0", map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: 1}, true},
+		{"GStreamer with transport-cc", "video0", map[packet.ExtensionKind]uint8{packet.ExtensionTransportCC: 1}, true},
 		{"GStreamer", "video0", nil, false},
 	} {
 		sections := []session.ViewerSection{

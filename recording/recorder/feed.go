@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -33,14 +33,14 @@ type feed struct {
 
 // feedItem is a packet or, if packet is nil, a discontinuity in the stream.
 type feedItem struct {
-	packet *egress.Packet
+	packet *packet.Packet
 	muted  bool // the discontinuity is a mute
 }
 
 var _ sfu.Output = (*feed)(nil)
 
 // Bind implements sfu.Output.
-func (f *feed) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (f *feed) Bind(_ packet.Source, _ packet.Format, backlog []*packet.Packet) {
 	f.enqueue(feedItem{})
 	for _, p := range backlog {
 		f.Write(p)
@@ -48,18 +48,18 @@ func (f *feed) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) 
 }
 
 // Join implements sfu.Output.
-func (f *feed) Join(src egress.Source, format egress.Format, packets []*egress.Packet) {
+func (f *feed) Join(src packet.Source, format packet.Format, packets []*packet.Packet) {
 	f.Bind(src, format, packets)
 }
 
 // Write implements sfu.Output.
-func (f *feed) Write(p *egress.Packet) { f.enqueue(feedItem{packet: p}) }
+func (f *feed) Write(p *packet.Packet) { f.enqueue(feedItem{packet: p}) }
 
 // Hold implements sfu.Output.
 func (f *feed) Hold() { f.enqueue(feedItem{muted: true}) }
 
 // Unbind implements sfu.Output. It is only called at the recorder's request.
-func (*feed) Unbind(egress.Source) {}
+func (*feed) Unbind(packet.Source) {}
 
 func (f *feed) enqueue(e feedItem) {
 	f.mu.Lock()
@@ -77,7 +77,7 @@ func (f *feed) enqueue(e feedItem) {
 }
 
 // hasPacket reports whether a queued packet matches.
-func (f *feed) hasPacket(match func(*egress.Packet) bool) bool {
+func (f *feed) hasPacket(match func(*packet.Packet) bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.ContainsFunc(f.waiting, func(e feedItem) bool { return e.packet != nil && match(e.packet) })

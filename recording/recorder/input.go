@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
@@ -163,7 +163,7 @@ func (in *input) isKeyframeDue(now time.Time) bool {
 	return every > 0 && in.run.Kind == spool.Video && min(now.Sub(in.lastKeyframe), now.Sub(in.lastKeyframeRequest)) >= every
 }
 
-func (in *input) push(p *egress.Packet) {
+func (in *input) push(p *packet.Packet) {
 	switch {
 	case in.firstArrival.IsZero():
 		in.firstArrival = p.Arrived

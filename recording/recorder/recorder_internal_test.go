@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -169,7 +169,7 @@ func TestOverflowAtTheEndIsAHole(t *testing.T) {
 		synctest.Wait()
 		for _, p := range r.publishers {
 			p.video.feed.size = maxFeedBytes + 1
-			p.video.feed.Write(&egress.Packet{Payload: []byte{1}})
+			p.video.feed.Write(&packet.Packet{Payload: []byte{1}})
 		}
 		r.Stop(Stopped)
 		r.Wait()
@@ -195,7 +195,7 @@ func TestDiskWriteFails(t *testing.T) {
 func TestFeedAllocatesNothing(t *testing.T) {
 	var f feed
 	var spare []feedItem
-	p := &egress.Packet{Payload: make([]byte, 1200)}
+	p := &packet.Packet{Payload: make([]byte, 1200)}
 	step := func() {
 		for range 100 {
 			f.Write(p)
@@ -211,7 +211,7 @@ func TestFeedAllocatesNothing(t *testing.T) {
 func TestFeedIsBounded(t *testing.T) {
 	for size, want := range map[int]int{0: maxFeedItems, 1 << 20: maxFeedBytes>>20 + 1} {
 		var f feed
-		p := &egress.Packet{Payload: make([]byte, size)}
+		p := &packet.Packet{Payload: make([]byte, size)}
 		for range 2 * want {
 			f.Write(p)
 		}

@@ -3,7 +3,7 @@ package recorder
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
@@ -18,7 +18,7 @@ const (
 // skipped, unless they are video whose publisher sends no keyframe on request.
 func (in *input) chooseStart(now time.Time) {
 	announced := in.r.cfg.Announced
-	if !in.feed.hasPacket(func(p *egress.Packet) bool { return p.Arrived.Before(announced) }) {
+	if !in.feed.hasPacket(func(p *packet.Packet) bool { return p.Arrived.Before(announced) }) {
 		return
 	}
 	switch accepts, isKnown := in.track.AnswersKeyframeRequests(); {
@@ -41,7 +41,7 @@ func (in *input) awaitsAnswer(now time.Time) bool {
 		return false
 	}
 	announced := in.r.cfg.Announced
-	isAnswer := func(p *egress.Packet) bool {
+	isAnswer := func(p *packet.Packet) bool {
 		return p.Key && !p.Arrived.Before(announced) && !p.Arrived.After(in.answerDue)
 	}
 	switch {

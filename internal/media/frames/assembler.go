@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Assembler reassembles the RTP packets of one track into frames. It is not safe for
@@ -79,7 +79,7 @@ func (a *Assembler) Restart() {
 
 // Push adds a packet. Packets may be out of order or retransmitted. The Assembler keeps
 // p, without modifying it, until its frame is returned.
-func (a *Assembler) Push(p *egress.Packet) {
+func (a *Assembler) Push(p *packet.Packet) {
 	if p.Seq >= a.next {
 		a.queue.put(p)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/aac"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Silence returns a newly allocated frame of 20 ms of silence, in mono for G.711 and
@@ -101,7 +101,7 @@ func newAAC(rate uint32, channels uint16) (format, error) {
 
 func (*audio) isFrameStart([]byte) bool { return true }
 
-func (a *audio) join(packets []*egress.Packet) joinResult {
+func (a *audio) join(packets []*packet.Packet) joinResult {
 	return joinResult{data: bytes.Clone(packets[0].Payload), ok: true, hasMedia: true, track: &a.track}
 }
 

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Types of OBUs and flags of their header (AV1 bitstream specification sections 6.2.2 and 5.3.2).
@@ -33,7 +33,7 @@ type temporalUnit struct {
 
 func (av1) isFrameStart(payload []byte) bool { return bitstream.StartsKeyframe(bitstream.AV1, payload) }
 
-func (av1) join(packets []*egress.Packet) joinResult {
+func (av1) join(packets []*packet.Packet) joinResult {
 	var u temporalUnit
 	u.data = make([]byte, 0, payloadSize(packets)+8)
 	for _, p := range packets {

@@ -16,7 +16,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // clip is a sequence of encoded frames and their packetization.
@@ -172,7 +172,7 @@ const firstSeq = 1<<16 + 65500 // the low 16 bits wrap soon
 var epoch = time.Unix(1e9, 0)
 
 // send packetizes a clip. The timestamp wraps after a few frames.
-func (c *clip) send() (packets []*egress.Packet) {
+func (c *clip) send() (packets []*packet.Packet) {
 	timestamp := -(5 * c.step)
 	now := epoch
 	for n, p := range c.frames {
@@ -181,7 +181,7 @@ func (c *clip) send() (packets []*egress.Packet) {
 		}
 		parts := c.payloads(p)
 		for i, b := range parts {
-			packets = append(packets, &egress.Packet{
+			packets = append(packets, &packet.Packet{
 				Seq: firstSeq + uint64(len(packets)), Timestamp: timestamp, Marker: i == len(parts)-1, Payload: b, Arrived: now,
 			})
 		}
@@ -192,7 +192,7 @@ func (c *clip) send() (packets []*egress.Packet) {
 }
 
 // run pushes packets into an assembler and drains it after each one.
-func (c *clip) run(t testing.TB, packets []*egress.Packet) (units []frames.Unit) {
+func (c *clip) run(t testing.TB, packets []*packet.Packet) (units []frames.Unit) {
 	t.Helper()
 	a := c.assembler(t)
 	var now time.Time

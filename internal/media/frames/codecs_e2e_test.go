@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -46,7 +46,7 @@ func TestE2EVideo(t *testing.T) {
 			}
 			checkTrack(t, units[0].Track, read(t, reference))
 			files := finish(t, movie(units))
-			lossy := withData(c.run(t, slices.DeleteFunc(c.send(), func(p *egress.Packet) bool { return p.Seq == units[5].Last })))
+			lossy := withData(c.run(t, slices.DeleteFunc(c.send(), func(p *packet.Packet) bool { return p.Seq == units[5].Last })))
 			all := files
 			// H.264 has no BLA picture: after a gap, ffmpeg warns that a recovery point releases
 			// reference pictures that it never had.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // A color that RTP states overrides the bitstream, but decoders of files prefer the bitstream to the
@@ -71,9 +71,9 @@ func vpRecordColor(b []byte) bitstream.Color {
 
 // colorOf returns the color that a frame's packets state in the color-space extension. Without one
 // the result is previous.
-func colorOf(packets []*egress.Packet, previous bitstream.Color) bitstream.Color {
+func colorOf(packets []*packet.Packet, previous bitstream.Color) bitstream.Color {
 	for _, p := range packets {
-		if c, ok := bitstream.ParseColor(p.Extension(egress.ExtensionColorSpace)); ok {
+		if c, ok := bitstream.ParseColor(p.Extension(packet.ExtensionColorSpace)); ok {
 			return c.Known()
 		}
 	}

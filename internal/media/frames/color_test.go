@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestColorChangesAtKeyframes(t *testing.T) {
@@ -34,9 +34,9 @@ func TestColorChangesAtKeyframes(t *testing.T) {
 		{payload: key},
 		{payload: key, stated: unspecified},
 	} {
-		p := &egress.Packet{Seq: uint64(i + 1), Timestamp: uint32(3000 * i), Marker: true, Key: step.payload == key, Payload: []byte(step.payload)}
+		p := &packet.Packet{Seq: uint64(i + 1), Timestamp: uint32(3000 * i), Marker: true, Key: step.payload == key, Payload: []byte(step.payload)}
 		if step.stated != (bitstream.Color{}) {
-			p.Extensions = []egress.HeaderExtension{{Kind: egress.ExtensionColorSpace, Value: step.stated.Append(nil)}}
+			p.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionColorSpace, Value: step.stated.Append(nil)}}
 		}
 		a.Push(p)
 		u, _ := a.Next(time.Time{}.Add(time.Hour))

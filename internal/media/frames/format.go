@@ -2,7 +2,7 @@ package frames
 
 import (
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // format depacketizes the payloads of a codec.
@@ -14,7 +14,7 @@ type format interface {
 	// join builds a frame from consecutive packets. Padding packets have no payload,
 	// and the first packet is never padding. It remembers parameter sets even from
 	// damaged frames.
-	join(packets []*egress.Packet) joinResult
+	join(packets []*packet.Packet) joinResult
 }
 
 // joinResult is the result of format.join.
@@ -42,7 +42,7 @@ func bits(flags ...bool) (b byte) {
 }
 
 // payloadSize returns the total size of the packets' payloads.
-func payloadSize(packets []*egress.Packet) (n int) {
+func payloadSize(packets []*packet.Packet) (n int) {
 	for _, p := range packets {
 		n += len(p.Payload)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/frames"
 	"github.com/sluicemedia/sluice/internal/media/matroska"
 	"github.com/sluicemedia/sluice/internal/media/mp4"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // FuzzAssembler checks that for arbitrary packets none is accounted for twice, a
@@ -34,10 +34,10 @@ func FuzzAssembler(f *testing.F) {
 		f.Add(uint8(slices.Index(names, tc.codec)), b)
 	}
 	f.Fuzz(func(t *testing.T, codec uint8, b []byte) {
-		var packets []*egress.Packet
+		var packets []*packet.Packet
 		for now := epoch; len(b) >= 3; now = now.Add(50 * time.Millisecond) {
 			end := min(3+int(b[2]), len(b))
-			packets = append(packets, &egress.Packet{
+			packets = append(packets, &packet.Packet{
 				Seq: firstSeq + uint64(b[0]), Timestamp: uint32(b[1] >> 1), Marker: b[1]&1 != 0, Payload: b[3:end:end], Arrived: now,
 			})
 			b = b[end:]

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // role classifies a NAL unit or payload type for frame assembly.
@@ -82,7 +82,7 @@ func (h *h26x) isFrameStart(b []byte) bool {
 	return !h.inBand || h.role(b) == roleDelimiter || h.kind(b) == h.required[0]
 }
 
-func (h *h26x) join(packets []*egress.Packet) joinResult {
+func (h *h26x) join(packets []*packet.Packet) joinResult {
 	u := accessUnit{nalWriter: newNALWriter(packets)}
 	for _, p := range packets {
 		if len(p.Payload) > 0 && !h.add(&u, p.Payload) {

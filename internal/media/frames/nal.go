@@ -3,7 +3,7 @@ package frames
 import (
 	"encoding/binary"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // lengthSize is the size in bytes of the length prefix of each NAL unit.
@@ -15,7 +15,7 @@ type nalWriter struct {
 	fragment int // offset of the length prefix of the incomplete fragmented unit, or -1
 }
 
-func newNALWriter(packets []*egress.Packet) nalWriter {
+func newNALWriter(packets []*packet.Packet) nalWriter {
 	const perPacket = 8 // most bytes added per packet, unless it aggregates many small units
 	return nalWriter{out: make([]byte, 0, payloadSize(packets)+perPacket*len(packets)), fragment: -1}
 }

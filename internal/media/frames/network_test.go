@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func eachClip(t *testing.T, test func(*testing.T, *clip)) {
@@ -24,17 +24,17 @@ func sameFrame(a, b frames.Unit) bool {
 }
 
 // jitter delays each packet but the first by less than Hold, and repeats some.
-func jitter(random *rand.Rand, packets []*egress.Packet) []*egress.Packet {
-	out := []*egress.Packet{packets[0]}
+func jitter(random *rand.Rand, packets []*packet.Packet) []*packet.Packet {
+	out := []*packet.Packet{packets[0]}
 	for _, p := range packets[1:] {
 		for range 1 + random.IntN(4)/3 {
-			q := &egress.Packet{}
+			q := &packet.Packet{}
 			p.CopyTo(q)
 			q.Arrived = p.Arrived.Add(time.Duration(random.Int64N(int64(hold / 2))))
 			out = append(out, q)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *egress.Packet) int { return a.Arrived.Compare(b.Arrived) })
+	slices.SortStableFunc(out, func(a, b *packet.Packet) int { return a.Arrived.Compare(b.Arrived) })
 	return out
 }
 
@@ -79,7 +79,7 @@ func TestRandomLoss(t *testing.T) {
 
 // lose removes bursts of packets, except at either end, where a receiver could not
 // notice.
-func lose(random *rand.Rand, packets []*egress.Packet) (left []*egress.Packet, holes []frames.Range) {
+func lose(random *rand.Rand, packets []*packet.Packet) (left []*packet.Packet, holes []frames.Range) {
 	for i := 0; i < len(packets); i++ {
 		left = append(left, packets[i])
 		if n := 1 + random.IntN(3); random.IntN(len(packets)) < 4 && i+n < len(packets)-1 {
@@ -110,10 +110,10 @@ func decodableFrames(all []frames.Unit, holes []frames.Range) (left []frames.Uni
 func TestPaddingIsNotLoss(t *testing.T) {
 	eachClip(t, func(t *testing.T, c *clip) {
 		t.Helper()
-		var padded []*egress.Packet
+		var padded []*packet.Packet
 		for _, p := range c.send() {
 			p.Seq = firstSeq + uint64(len(padded)) + 1
-			padded = append(padded, &egress.Packet{Seq: p.Seq - 1, Timestamp: 7, Arrived: p.Arrived}, p)
+			padded = append(padded, &packet.Packet{Seq: p.Seq - 1, Timestamp: 7, Arrived: p.Arrived}, p)
 		}
 		got, want := c.run(t, padded), c.run(t, c.send())
 		if !slices.EqualFunc(got, want, sameFrame) || outline(got) != outline(want) {
@@ -172,10 +172,10 @@ func TestHold(t *testing.T) {
 }
 
 // flood returns packets of 64 KiB with the same timestamp and arrival time.
-func flood(from uint64, mebibytes int) (packets []*egress.Packet) {
+func flood(from uint64, mebibytes int) (packets []*packet.Packet) {
 	payload := make([]byte, 64<<10)
 	for i := range uint64(16 * mebibytes) {
-		packets = append(packets, &egress.Packet{Seq: from + i, Timestamp: 1<<32 - 90000, Payload: payload, Arrived: epoch})
+		packets = append(packets, &packet.Packet{Seq: from + i, Timestamp: 1<<32 - 90000, Payload: payload, Arrived: epoch})
 	}
 	return packets
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -17,11 +17,11 @@ const (
 )
 
 // weight returns the number of bytes that a packet counts towards the limits.
-func weight(p *egress.Packet) int { return len(p.Payload) + overhead }
+func weight(p *packet.Packet) int { return len(p.Payload) + overhead }
 
 // queue holds packets in sequence number order.
 type queue struct {
-	packets      []*egress.Packet
+	packets      []*packet.Packet
 	weight       int
 	newest       uint64    // highest sequence number so far; 0 before the first packet
 	firstArrival time.Time // arrival time of the first packet
@@ -35,14 +35,14 @@ type hole struct {
 }
 
 // put inserts a packet, unless it is a duplicate or the queue is full.
-func (q *queue) put(p *egress.Packet) {
+func (q *queue) put(p *packet.Packet) {
 	if q.weight+weight(p) > maxHeld {
 		return
 	}
 	at := len(q.packets)
 	if at > 0 && p.Seq <= q.packets[at-1].Seq {
 		var found bool
-		at, found = slices.BinarySearchFunc(q.packets, p.Seq, func(o *egress.Packet, seq uint64) int { return cmp.Compare(o.Seq, seq) })
+		at, found = slices.BinarySearchFunc(q.packets, p.Seq, func(o *packet.Packet, seq uint64) int { return cmp.Compare(o.Seq, seq) })
 		if found {
 			return
 		}

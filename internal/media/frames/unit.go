@@ -6,7 +6,7 @@ import "time"
 type Range struct{ First, Last uint64 }
 
 // Unit is a frame, a report of missing packets, or both. Sequence numbers are
-// egress.Packet.Seq.
+// packet.Packet.Seq.
 type Unit struct {
 	Frame        // Data is nil if the unit only reports a loss
 	Track *Track // describes this and later frames; nil if unchanged

@@ -2,7 +2,7 @@ package frames
 
 import (
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // vp8 depacketizes RFC 7741.
@@ -13,7 +13,7 @@ func (vp8) isFrameStart(payload []byte) bool {
 	return d.Length > 0 && d.Start
 }
 
-func (vp8) join(packets []*egress.Packet) (j joinResult) {
+func (vp8) join(packets []*packet.Packet) (j joinResult) {
 	j.data = make([]byte, 0, payloadSize(packets))
 	for i, p := range packets {
 		if len(p.Payload) == 0 {

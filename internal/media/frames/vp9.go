@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // vp9 depacketizes RFC 9628. The frames of a picture's spatial layers become one
@@ -21,7 +21,7 @@ func (vp9) isFrameStart(payload []byte) bool {
 	return d.Begin && d.Spatial == 0
 }
 
-func (vp9) join(packets []*egress.Packet) joinResult {
+func (vp9) join(packets []*packet.Packet) joinResult {
 	data := make([]byte, 0, payloadSize(packets)+2+4*maxSuperframe)
 	var sizes []int
 	start := 0 // of the current frame in data

@@ -4,15 +4,17 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // A backlog is shared by all viewers that join after its keyframe. A stream neither
 // copies nor modifies it.
 func TestCatchupSharesItsBacklog(t *testing.T) {
 	const packets = 3000
-	backlog := make([]*Packet, packets)
+	backlog := make([]*packet.Packet, packets)
 	for i := range backlog {
-		backlog[i] = &Packet{Seq: 1<<16 + uint64(i), Timestamp: uint32(i / 3 * 3000), Marker: i%3 == 2, Payload: make([]byte, 10)}
+		backlog[i] = &packet.Packet{Seq: 1<<16 + uint64(i), Timestamp: uint32(i / 3 * 3000), Marker: i%3 == 2, Payload: make([]byte, 10)}
 	}
 	backlog[0].Key = true
 	before := slices.Clone(backlog)
@@ -24,7 +26,7 @@ func TestCatchupSharesItsBacklog(t *testing.T) {
 	if c.len() != packets || c.bytes != 10*packets || c.total != (10+packetOverhead)*packets {
 		t.Errorf("got %d queued packets of %d bytes, want %d of %d", c.len(), c.bytes, packets, 10*packets)
 	}
-	live := &Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Payload: make([]byte, 5)}
+	live := &packet.Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Payload: make([]byte, 5)}
 	if !c.push(live) {
 		t.Fatal("a live packet was refused")
 	}
@@ -42,7 +44,7 @@ func TestCatchupSharesItsBacklog(t *testing.T) {
 	// Skipping to a keyframe drops the backlog, except the rest of a partly sent frame.
 	c = newCatchup(s, backlog)
 	c.pop()
-	c.push(&Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Key: true, Payload: make([]byte, 7)})
+	c.push(&packet.Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Key: true, Payload: make([]byte, 7)})
 	if c.len() != 3 || c.pop() != before[1] || c.pop() != before[2] || !c.pop().Key || c.bytes != 0 {
 		t.Error("the jump did not keep the rest of the frame, and the keyframe")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/errno"
 	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -89,7 +90,7 @@ type batch struct {
 	// each stream visited, and messageCost for each message.
 	cost int
 
-	scratch []*Packet // packets of the stream being served
+	scratch []*packet.Packet // packets of the stream being served
 }
 
 // counters holds a plane's counters. Batches update the packet totals once per flush.

@@ -14,6 +14,7 @@ import (
 	"github.com/pion/rtp"
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -355,7 +356,7 @@ func TestFanOutAllocations(t *testing.T) {
 			plane := newPlane(discard, conn)
 			defer plane.Close()
 			src := newTrack(90000)
-			packets := make([]*Packet, frame)
+			packets := make([]*packet.Packet, frame)
 			for i := range packets {
 				packets[i] = src.key(base+uint64(i), 0, strings.Repeat("v", 1150))
 				packets[i].Marker = i == frame-1

@@ -1,6 +1,10 @@
 package egress
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 // Without transport-wide feedback, nothing tells in time that a backlog is too fast for the link. Some
 // players request no lost packets, or give up within 200 ms, and then freeze until the next keyframe.
@@ -30,7 +34,7 @@ func (s *Stream) ProtectNextKeyframe() {
 type periodicSource interface{ NextKeyframe() (time.Time, bool) }
 
 // nextKeyframe returns when src expects a keyframe, like binding.keyframeDue. No Viewer.mu may be held.
-func nextKeyframe(src Source) int64 {
+func nextKeyframe(src packet.Source) int64 {
 	if p, ok := src.(periodicSource); ok {
 		if at, ok := p.NextKeyframe(); ok {
 			return at.UnixNano()

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // periodicTrack expects a keyframe at a fixed time.
@@ -20,7 +22,7 @@ func TestUnmeasuredViewerGetsNoReplayShortlyBeforeAKeyframe(t *testing.T) {
 	const interval = 12 * time.Second
 	for _, tc := range []struct {
 		name   string
-		format Format
+		format packet.Format
 		at     time.Duration // since the start
 		want   bool
 	}{

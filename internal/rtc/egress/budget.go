@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
 )
 
@@ -33,7 +34,7 @@ type share struct {
 
 // CanShare reports whether the stream can join a Budget, which needs transport-wide feedback
 // and RTX.
-func (s *Stream) CanShare() bool { return s.ids[ExtensionTransportCC] != 0 && s.rtxSSRC != 0 }
+func (s *Stream) CanShare() bool { return s.ids[packet.ExtensionTransportCC] != 0 && s.rtxSSRC != 0 }
 
 // JoinBudget makes the stream adapt together with the other streams of b. Its Allocator's
 // Reconsider is then called for a change of any of them. Call it after Adapt and before

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -32,11 +33,11 @@ const (
 // the link had no room. It is guarded by Viewer.mu.
 type catchup struct {
 	clockRate uint32
-	backlog   []*Packet // shared with other viewers; read-only
-	queue     []*Packet // live packets written since, sent after the backlog
-	buffer    []*Packet // the memory of queue, for reuse when that is empty
-	limit     int       // maximum packets in both
-	bytes     int       // payload bytes in both
+	backlog   []*packet.Packet // shared with other viewers; read-only
+	queue     []*packet.Packet // live packets written since, sent after the backlog
+	buffer    []*packet.Packet // the memory of queue, for reuse when that is empty
+	limit     int              // maximum packets in both
+	bytes     int              // payload bytes in both
 
 	total  int           // bytes ever queued, with their headers
 	lead   int           // the part of total in the first frame
@@ -65,7 +66,7 @@ type catchup struct {
 	log     *sendLog // nil without transport-wide feedback
 }
 
-func newCatchup(s *Stream, backlog []*Packet) *catchup {
+func newCatchup(s *Stream, backlog []*packet.Packet) *catchup {
 	c := &catchup{
 		clockRate:       s.current.format.ClockRate,
 		backlog:         backlog,
@@ -95,7 +96,7 @@ func newCatchup(s *Stream, backlog []*Packet) *catchup {
 }
 
 // restartLive makes c a running catch-up of the live packet p.
-func (c *catchup) restartLive(p *Packet, clockRate uint32) {
+func (c *catchup) restartLive(p *packet.Packet, clockRate uint32) {
 	clear(c.queue)
 	*c = catchup{
 		clockRate: clockRate, buffer: c.buffer, limit: maxWaiting, newest: p.Timestamp, keyTS: p.Timestamp,
@@ -116,7 +117,7 @@ func (c *catchup) mediaRate() float64 {
 }
 
 // push queues a live packet. It returns false if the queue is full.
-func (c *catchup) push(p *Packet) bool {
+func (c *catchup) push(p *packet.Packet) bool {
 	if c.len() >= c.limit || c.bytes+len(p.Payload) > maxWaitingBytes {
 		return false
 	}
@@ -129,7 +130,7 @@ func (c *catchup) push(p *Packet) bool {
 	return true
 }
 
-func (c *catchup) enqueue(p *Packet) {
+func (c *catchup) enqueue(p *packet.Packet) {
 	if len(c.queue) == 0 {
 		c.queue = c.buffer
 	}
@@ -140,13 +141,13 @@ func (c *catchup) enqueue(p *Packet) {
 }
 
 // isFarBehind reports whether the stream should skip to a new keyframe.
-func (c *catchup) isFarBehind(key *Packet) bool {
+func (c *catchup) isFarBehind(key *packet.Packet) bool {
 	ahead := c.ahead(key)
 	return ahead > skipThreshold || (c.retimes || !c.hurryAt.IsZero()) && ahead > retimedSkipThreshold
 }
 
 // count adds a queued packet to the totals.
-func (c *catchup) count(p *Packet) {
+func (c *catchup) count(p *packet.Packet) {
 	c.bytes += len(p.Payload)
 	c.total += len(p.Payload) + packetOverhead
 	if p.Timestamp == c.keyTS {
@@ -162,7 +163,7 @@ func (c *catchup) count(p *Packet) {
 func (c *catchup) len() int { return len(c.backlog) + len(c.queue) }
 
 // first returns the next packet to send. The catch-up must not be empty.
-func (c *catchup) first() *Packet {
+func (c *catchup) first() *packet.Packet {
 	if len(c.backlog) > 0 {
 		return c.backlog[0]
 	}
@@ -173,7 +174,7 @@ func (c *catchup) first() *Packet {
 func (c *catchup) sendsKeyframe() bool { return c.len() > 0 && c.first().Timestamp == c.keyTS }
 
 // ahead returns the duration of the media queued ahead of p.
-func (c *catchup) ahead(p *Packet) time.Duration {
+func (c *catchup) ahead(p *packet.Packet) time.Duration {
 	if c.len() == 0 || c.clockRate == 0 {
 		return 0
 	}
@@ -189,10 +190,10 @@ func (c *catchup) duration(ticks uint32) time.Duration {
 
 // skipTo queues key and drops the packets before it, except the rest of a partly sent
 // frame. If key was retransmitted, packets that follow it may be queued already.
-func (c *catchup) skipTo(key *Packet) {
-	var before, after []*Packet
+func (c *catchup) skipTo(key *packet.Packet) {
+	var before, after []*packet.Packet
 	c.bytes = 0
-	for _, packets := range [][]*Packet{c.backlog, c.queue} {
+	for _, packets := range [][]*packet.Packet{c.backlog, c.queue} {
 		for _, p := range packets {
 			switch {
 			case p.Seq > key.Seq:
@@ -211,7 +212,7 @@ func (c *catchup) skipTo(key *Packet) {
 }
 
 // pop removes and returns the next packet.
-func (c *catchup) pop() *Packet {
+func (c *catchup) pop() *packet.Packet {
 	p := c.first()
 	if len(c.backlog) > 0 {
 		c.backlog = c.backlog[1:]

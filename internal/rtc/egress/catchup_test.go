@@ -9,6 +9,8 @@ import (
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // camera generates video packets at 30 fps: a keyframe every gop frames, and the rest
@@ -33,12 +35,12 @@ func newCamera(bitrate, gop int) *camera {
 }
 
 // next returns the packets of the next frame, with the arrival time at.
-func (c *camera) next(at time.Time) []*Packet {
+func (c *camera) next(at time.Time) []*packet.Packet {
 	size := c.other
 	if c.frame%c.gop == 0 {
 		size = c.key
 	}
-	var out []*Packet
+	var out []*packet.Packet
 	for size > 0 {
 		n := min(size, 1200)
 		p := c.packet(c.seq, uint32(c.frame)*3000, strings.Repeat("v", n))
@@ -54,8 +56,8 @@ func (c *camera) next(at time.Time) []*Packet {
 }
 
 // backlog returns the packets that a cache holds after length of a GOP.
-func (c *camera) backlog(length time.Duration) []*Packet {
-	var out []*Packet
+func (c *camera) backlog(length time.Duration) []*packet.Packet {
+	var out []*packet.Packet
 	for t := time.Duration(0); t < length; t += time.Second / 30 {
 		out = append(out, c.next(time.Now().Add(t-length))...)
 	}
@@ -157,7 +159,7 @@ func (l *simLink) nack() []byte {
 
 // runCatchup binds a backlog of the given length and runs the camera for the duration
 // watch. It returns how long the stream took to go live, or 0 if it did not.
-func runCatchup(t *testing.T, v *Viewer, l *simLink, cam *camera, f Format, length, watch time.Duration) (live time.Duration) {
+func runCatchup(t *testing.T, v *Viewer, l *simLink, cam *camera, f packet.Format, length, watch time.Duration) (live time.Duration) {
 	t.Helper()
 	s := v.Stream("video")
 	backlog := cam.backlog(length)
@@ -249,7 +251,7 @@ func TestCatchupBlindOnSlowLink(t *testing.T) {
 func TestCatchupOnGoodLink(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		format Format
+		format packet.Format
 	}{{"with feedback", videoFormat}, {"blind", plainFormat}} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -288,12 +290,12 @@ func testCatchupJump(t *testing.T, first, second int) {
 		plane, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(90000)
 		s := v.Stream("video")
-		frame := func(seq uint64, n uint32, name string) []*Packet {
+		frame := func(seq uint64, n uint32, name string) []*packet.Packet {
 			a, b := src.packet(seq, n*3000, name+strings.Repeat(".", 1100)), src.packet(seq+1, n*3000, name+strings.Repeat("!", 1100))
 			b.Marker = true
-			return []*Packet{a, b}
+			return []*packet.Packet{a, b}
 		}
-		var backlog []*Packet
+		var backlog []*packet.Packet
 		for n := range uint32(100) {
 			backlog = append(backlog, frame(base+2*uint64(n), n, "a")...)
 		}
@@ -377,7 +379,7 @@ func TestCatchupBeforeStart(t *testing.T) {
 		v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
 		src := newTrack(90000)
 		s := v.Stream("video")
-		s.Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
+		s.Bind(src, videoFormat, []*packet.Packet{src.key(base, 0, "k")})
 		s.Write(src.packet(base+1, 3000, "d"))
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -402,7 +404,7 @@ func TestCatchupOverflow(t *testing.T) {
 	// v2 is not started, so the pacer cannot drain its queue.
 	v2 := v.plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
 	s2 := v2.Stream("video")
-	s2.Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
+	s2.Bind(src, videoFormat, []*packet.Packet{src.key(base, 0, "k")})
 	for i := range uint64(maxWaiting + 1) {
 		s2.Write(src.packet(base+1+i, 0, "x"))
 		if i%maxQueue == maxQueue-1 {
@@ -414,7 +416,7 @@ func TestCatchupOverflow(t *testing.T) {
 		t.Errorf("got %d keyframe requests, want the catch-up abandoned and one request", src.keyframeRequests())
 	}
 
-	s.Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
+	s.Bind(src, videoFormat, []*packet.Packet{src.key(base, 0, "k")})
 	s.paceNow()
 	v.mu.Lock()
 	s.abandon()
@@ -435,7 +437,7 @@ func TestAudioCatchupOverflow(t *testing.T) {
 	t.Cleanup(func() { _ = client.plane.Close() })
 	v := client.plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
 	src, s := newTrack(48000), v.Stream("audio")
-	s.Bind(src, audioFormat, []*Packet{src.packet(base, 0, "first")})
+	s.Bind(src, audioFormat, []*packet.Packet{src.packet(base, 0, "first")})
 	for i := range uint64(maxWaiting + 1) { // before there are keys
 		s.Write(src.packet(base+1+i, 0, "x"))
 		if i%1024 == 1023 {
@@ -460,7 +462,7 @@ func TestCatchupReplaced(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 		synctest.Wait() // let the current tick finish
 		client.take()
-		s.Bind(second, videoFormat, []*Packet{second.key(base, 0, "k")})
+		s.Bind(second, videoFormat, []*packet.Packet{second.key(base, 0, "k")})
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if got := client.takeRTP(videoSSRC); payloads(got) != "k" {
@@ -485,7 +487,7 @@ func TestAudioCatchupIsNotPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plane, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(48000)
-		var backlog []*Packet
+		var backlog []*packet.Packet
 		for i := range uint64(500) {
 			backlog = append(backlog, src.packet(base+i, uint32(i)*960, strings.Repeat("o", 160)))
 		}

@@ -3,16 +3,18 @@ package egress
 import (
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestChecksumLogGrowsWithThePacketRate(t *testing.T) {
 	for rate, size := range map[uint64]int{50: minChecksums, 200: 1024, 5000: maxChecksums} {
 		var log checksumLog
 		src, total := newTrack(90000), 10*rate
-		packet := func(index uint64) *Packet { return src.packet(base+index, 0, "payload") }
-		sent := make([]*Packet, total)
+		newPacket := func(index uint64) *packet.Packet { return src.packet(base+index, 0, "payload") }
+		sent := make([]*packet.Packet, total)
 		for index := range total {
-			sent[index] = packet(index)
+			sent[index] = newPacket(index)
 			log.record(sent[index], 0, index, time.Duration(index)*time.Second/time.Duration(rate))
 			if oldest := index + 1 - min(index+1, uint64(size)); !log.match(sent[oldest], 0, oldest) {
 				t.Fatalf("%d packets a second: packet %d is forgotten after packet %d", rate, oldest, index)

@@ -9,7 +9,7 @@
 //
 // # Packets
 //
-// A [Packet] is shared by all viewers and is copied only for a retransmission or redundancy.
+// A [packet.Packet] is shared by all viewers and is copied only for a retransmission or redundancy.
 // [Stream.Write] queues it. The viewer's shard dequeues video when the frame is
 // complete or after a millisecond, and audio immediately. It works in short slices:
 // audio goes ahead of video, and sources take turns (scheduler.go).
@@ -36,7 +36,7 @@
 //
 // Outgoing packets are identified by 64-bit packet indexes, which include the rollover
 // counter of RFC 3711 and so are unambiguous. A history maps each index to its source
-// packet. A lost packet is fetched from the [Source] and retransmitted as RTX (RFC
+// packet. A lost packet is fetched from the [packet.Source] and retransmitted as RTX (RFC
 // 4588), or as an identical packet if RTX was not negotiated. A window of used indexes
 // ensures that no index encrypts two different packets, which under GCM would reveal
 // the authentication key.

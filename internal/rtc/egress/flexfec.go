@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // FlexFEC (draft-ietf-payload-flexible-fec-scheme-03) sends the parity of some packets, from which
@@ -45,14 +46,14 @@ type fecEncoder struct {
 
 // fecSource is a packet, and the parts of its header that could change after it was sent.
 type fecSource struct {
-	packet                  *Packet
+	packet                  *packet.Packet
 	timestamp, playoutDelay uint32
 	hasTransport            bool
 }
 
 // protect adds the first transmission of a video packet to FlexFEC, if the viewer gets any, and
 // sends the repair packets that are due. Viewer.mu must be held and the keys set.
-func (s *Stream) protect(out *batch, h *header, p *Packet, index uint64, now time.Time) {
+func (s *Stream) protect(out *batch, h *header, p *packet.Packet, index uint64, now time.Time) {
 	if !s.viewer.sendsFEC() {
 		return
 	}

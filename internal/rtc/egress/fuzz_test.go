@@ -9,6 +9,8 @@ import (
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // FuzzHeader checks that pion parses every header and finds only the given values in
@@ -17,16 +19,16 @@ func FuzzHeader(f *testing.F) {
 	f.Add([]byte{4, 3, 1, 13, 0, 0, 12, 0}, "audio", []byte("\x03\x01a\x07\x02bc"), uint16(7), true)
 	f.Add([]byte{14, 14, 14, 1, 15, 200}, "0123456789abcdef", bytes.Repeat([]byte("\x07\x10aaaaaaaaaaaaaaaa"), 9), uint16(0), false)
 	f.Fuzz(func(t *testing.T, table []byte, mid string, elements []byte, seq uint16, transport bool) {
-		negotiated := map[ExtensionKind]uint8{}
+		negotiated := map[packet.ExtensionKind]uint8{}
 		for i, id := range table {
-			negotiated[ExtensionKind(i)] = id
+			negotiated[packet.ExtensionKind(i)] = id
 		}
 		ids := newExtensionIDs(negotiated)
 		h := header{payloadType: uint8(seq), seq: seq, timestamp: 9, ssrc: 8, mid: mid, ids: &ids, transportSeq: ^seq, hasTransport: transport}
 		h.form = ids.form(seq&1 == 0)
 		for len(elements) >= 2 {
-			kind, n := ExtensionKind(elements[0]), min(int(elements[1]), len(elements)-2)
-			h.forward = append(h.forward, HeaderExtension{kind, elements[2 : 2+n]})
+			kind, n := packet.ExtensionKind(elements[0]), min(int(elements[1]), len(elements)-2)
+			h.forward = append(h.forward, packet.HeaderExtension{kind, elements[2 : 2+n]})
 			elements = elements[2+n:]
 		}
 		b := bytes.Repeat([]byte{0xee}, bufferSize)
@@ -40,10 +42,10 @@ func FuzzHeader(f *testing.F) {
 		}
 		for _, id := range got.GetExtensionIDs() {
 			value := got.GetExtension(id)
-			known := id == ids[ExtensionMID] && string(value) == mid
-			known = known || transport && id == ids[ExtensionTransportCC] && len(value) == 2
+			known := id == ids[packet.ExtensionMID] && string(value) == mid
+			known = known || transport && id == ids[packet.ExtensionTransportCC] && len(value) == 2
 			for _, e := range h.forward {
-				known = known || e.Kind < extensionKinds && id == ids[e.Kind] && (bytes.Equal(value, e.Value) || isHDR(e) && bytes.Equal(value, e.Value[:colorSize]))
+				known = known || e.Kind < packet.ExtensionKinds && id == ids[e.Kind] && (bytes.Equal(value, e.Value) || isHDR(e) && bytes.Equal(value, e.Value[:colorSize]))
 			}
 			if !known {
 				t.Errorf("got unexpected extension %d with value %x", id, value)
@@ -107,11 +109,11 @@ func (r *rewriteFuzzer) arrived(ciphertext []byte, p *rtp.Packet) {
 func (r *rewriteFuzzer) step(b []byte) {
 	s, i := r.v.Stream("video"), r.bound
 	src := r.tracks[i]
-	write := func(gap uint64, payload string, key bool) *Packet {
+	write := func(gap uint64, payload string, key bool) *packet.Packet {
 		r.newest[i] += gap
 		p := src.packet(r.newest[i], uint32(b[2])*3000, payload)
 		p.Key, p.Marker = key, b[3]&2 != 0
-		p.Extensions = []HeaderExtension{{ExtensionKind(b[3]), b[1:]}}
+		p.Extensions = []packet.HeaderExtension{{packet.ExtensionKind(b[3]), b[1:]}}
 		return p
 	}
 	switch b[0] % 12 {
@@ -122,7 +124,7 @@ func (r *rewriteFuzzer) step(b []byte) {
 		if b[1]&2 != 0 {
 			format = plainFormat
 		}
-		var backlog []*Packet
+		var backlog []*packet.Packet
 		for n := range int(b[2] % 8) {
 			backlog = append(backlog, write(1, strings.Repeat("b", 1+int(b[3])), n == 0))
 		}

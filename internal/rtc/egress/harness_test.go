@@ -14,6 +14,8 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 	"go.uber.org/goleak"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -28,17 +30,17 @@ var viewerAddr = netip.MustParseAddrPort("192.0.2.1:5000")
 // defaultStreams are an audio and a video section as a browser offers them.
 func defaultStreams() []StreamConfig {
 	return []StreamConfig{
-		{Kind: "audio", MID: "0", SSRC: audioSSRC, Extensions: map[ExtensionKind]uint8{ExtensionMID: 4, ExtensionAudioLevel: 1}},
-		{Kind: "video", MID: "1", SSRC: videoSSRC, RTXSSRC: videoRTX, Extensions: map[ExtensionKind]uint8{
-			ExtensionMID: 4, ExtensionTransportCC: 3, ExtensionOrientation: 13, ExtensionColorSpace: 12,
+		{Kind: "audio", MID: "0", SSRC: audioSSRC, Extensions: map[packet.ExtensionKind]uint8{packet.ExtensionMID: 4, packet.ExtensionAudioLevel: 1}},
+		{Kind: "video", MID: "1", SSRC: videoSSRC, RTXSSRC: videoRTX, Extensions: map[packet.ExtensionKind]uint8{
+			packet.ExtensionMID: 4, packet.ExtensionTransportCC: 3, packet.ExtensionOrientation: 13, packet.ExtensionColorSpace: 12,
 		}},
 	}
 }
 
 var (
-	videoFormat = Format{PayloadType: 96, RTXPayloadType: 97, ClockRate: 90000, NACK: true}
-	plainFormat = Format{PayloadType: 102, ClockRate: 90000, NACK: true}
-	audioFormat = Format{PayloadType: 111, ClockRate: 48000, NACK: true}
+	videoFormat = packet.Format{PayloadType: 96, RTXPayloadType: 97, ClockRate: 90000, NACK: true}
+	plainFormat = packet.Format{PayloadType: 102, ClockRate: 90000, NACK: true}
+	audioFormat = packet.Format{PayloadType: 111, ClockRate: 48000, NACK: true}
 )
 
 // clientDatagram is one datagram as the client sees it.
@@ -234,7 +236,7 @@ func (f *fakeClient) nack(v *Viewer, ssrc uint32, seqs ...uint16) {
 // track is a fake Source.
 type track struct {
 	mu        sync.Mutex
-	ring      map[uint64]*Packet
+	ring      map[uint64]*packet.Packet
 	keyframes int
 	clockRate int
 	silent    bool // the clock is not known
@@ -244,10 +246,10 @@ type track struct {
 }
 
 func newTrack(clockRate int) *track {
-	return &track{ring: map[uint64]*Packet{}, clockRate: clockRate, epoch: time.Now()}
+	return &track{ring: map[uint64]*packet.Packet{}, clockRate: clockRate, epoch: time.Now()}
 }
 
-func (t *track) Packet(seq uint64) *Packet {
+func (t *track) Packet(seq uint64) *packet.Packet {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.ring[seq]
@@ -279,16 +281,16 @@ func (t *track) keyframeRequests() int {
 }
 
 // packet returns a new packet and stores it for retransmission.
-func (t *track) packet(seq uint64, ts uint32, payload string) *Packet {
+func (t *track) packet(seq uint64, ts uint32, payload string) *packet.Packet {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := &Packet{Seq: seq, Timestamp: ts, Payload: []byte(payload), Arrived: time.Now()}
+	p := &packet.Packet{Seq: seq, Timestamp: ts, Payload: []byte(payload), Arrived: time.Now()}
 	t.ring[seq] = p
 	return p
 }
 
 // key is like packet but marks the start of a keyframe.
-func (t *track) key(seq uint64, ts uint32, payload string) *Packet {
+func (t *track) key(seq uint64, ts uint32, payload string) *packet.Packet {
 	p := t.packet(seq, ts, payload)
 	p.Key = true
 	return p

@@ -3,13 +3,15 @@ package egress
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
 	rtpHeader     = 12
 	maxExtension  = 16 // longest value of a one-byte header extension
 	maxOneByteID  = 14
-	maxHeader     = rtpHeader + 4 + int(extensionKinds)*(2+maxExtension) + 3
+	maxHeader     = rtpHeader + 4 + int(packet.ExtensionKinds)*(2+maxExtension) + 3
 	oneByteHeader = 0xBEDE // RFC 8285 section 4.2
 	twoByteHeader = 0x1000 // section 4.3
 
@@ -17,15 +19,12 @@ const (
 	colorSize, hdrColorSize = 4, 28
 )
 
-// extensionKinds is one more than the highest ExtensionKind.
-const extensionKinds = ExtensionColorSpace + 1
-
 // extensionIDs holds the negotiated ID of each kind, or 0.
-type extensionIDs [extensionKinds]uint8
+type extensionIDs [packet.ExtensionKinds]uint8
 
-func newExtensionIDs(negotiated map[ExtensionKind]uint8) (ids extensionIDs) {
+func newExtensionIDs(negotiated map[packet.ExtensionKind]uint8) (ids extensionIDs) {
 	for kind, id := range negotiated {
-		if kind < extensionKinds {
+		if kind < packet.ExtensionKinds {
 			ids[kind] = id
 		}
 	}
@@ -62,7 +61,7 @@ type header struct {
 	mid         string
 	ids         *extensionIDs
 	form        headerForm
-	forward     []HeaderExtension
+	forward     []packet.HeaderExtension
 	// transportSeq is written when hasTransport is set.
 	transportSeq uint16
 	hasTransport bool
@@ -84,11 +83,11 @@ func (h *header) put(b []byte) int {
 	const start = rtpHeader + 4
 	n := start
 	wide := h.form == twoByteForm || h.form == mixedForm && slices.ContainsFunc(h.forward, isHDR)
-	if id := h.ids[ExtensionMID]; id != 0 && len(h.mid) >= 1 && len(h.mid) <= maxExtension {
+	if id := h.ids[packet.ExtensionMID]; id != 0 && len(h.mid) >= 1 && len(h.mid) <= maxExtension {
 		n = putElement(b, n, id, len(h.mid), wide)
 		n += copy(b[n:], h.mid)
 	}
-	if id := h.ids[ExtensionTransportCC]; id != 0 && h.hasTransport {
+	if id := h.ids[packet.ExtensionTransportCC]; id != 0 && h.hasTransport {
 		n = putElement(b, n, id, 2, wide)
 		binary.BigEndian.PutUint16(b[n:], h.transportSeq)
 		n += 2
@@ -128,14 +127,14 @@ func putElement(b []byte, n int, id uint8, size int, wide bool) int {
 	return n + 1
 }
 
-func isHDR(e HeaderExtension) bool {
-	return e.Kind == ExtensionColorSpace && len(e.Value) == hdrColorSize
+func isHDR(e packet.HeaderExtension) bool {
+	return e.Kind == packet.ExtensionColorSpace && len(e.Value) == hdrColorSize
 }
 
 // putForwarded writes the incoming packet's extensions at b[n:] and returns the new
 // length.
 func (h *header) putForwarded(b []byte, n int, wide bool) int {
-	var seen [extensionKinds]bool
+	var seen [packet.ExtensionKinds]bool
 	for _, e := range h.forward {
 		if !e.Kind.IsForwarded() {
 			continue

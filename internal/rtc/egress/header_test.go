@@ -6,56 +6,58 @@ import (
 	"testing"
 
 	"github.com/pion/rtp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestHeaderExtensions(t *testing.T) {
-	all := map[ExtensionKind]uint8{}
-	for kind := ExtensionMID; kind < extensionKinds; kind++ {
+	all := map[packet.ExtensionKind]uint8{}
+	for kind := packet.ExtensionMID; kind < packet.ExtensionKinds; kind++ {
 		all[kind] = uint8(kind) + 3
 	}
 	full := bytes.Repeat([]byte{7}, maxExtension)
 	hdr := bytes.Repeat([]byte{9}, hdrColorSize)
 	for _, tc := range []struct {
 		name    string
-		ids     map[ExtensionKind]uint8
+		ids     map[packet.ExtensionKind]uint8
 		mid     string
-		forward []HeaderExtension
+		forward []packet.HeaderExtension
 		want    map[uint8]string
 	}{
-		{"none negotiated", nil, "0", []HeaderExtension{{ExtensionAudioLevel, []byte{1}}}, nil},
+		{"none negotiated", nil, "0", []packet.HeaderExtension{{packet.ExtensionAudioLevel, []byte{1}}}, nil},
 		{"mid only", all, "audio", nil, map[uint8]string{4: "audio"}},
 		{"longest mid", all, "0123456789abcdef", nil, map[uint8]string{4: "0123456789abcdef"}},
 		{"mid too long", all, "0123456789abcdefg", nil, nil},
 		{"no mid", all, "", nil, nil},
 		{
 			"ids out of range",
-			map[ExtensionKind]uint8{ExtensionAudioLevel: 0, extensionKinds: 3, 255: 4},
+			map[packet.ExtensionKind]uint8{packet.ExtensionAudioLevel: 0, packet.ExtensionKinds: 3, 255: 4},
 			"0",
-			[]HeaderExtension{{ExtensionOrientation, []byte{1}}, {extensionKinds, []byte{1}}, {255, []byte{1}}},
+			[]packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}, {packet.ExtensionKinds, []byte{1}}, {255, []byte{1}}},
 			nil,
 		},
 		{
 			"ids above 14",
-			map[ExtensionKind]uint8{ExtensionMID: 15, ExtensionTransportCC: 5, ExtensionColorSpace: 255},
+			map[packet.ExtensionKind]uint8{packet.ExtensionMID: 15, packet.ExtensionTransportCC: 5, packet.ExtensionColorSpace: 255},
 			"0",
-			[]HeaderExtension{{ExtensionColorSpace, hdr}},
+			[]packet.HeaderExtension{{packet.ExtensionColorSpace, hdr}},
 			map[uint8]string{15: "0", 255: string(hdr)},
 		},
-		{"empty and too long values", all, "", []HeaderExtension{
-			{ExtensionAudioLevel, nil}, {ExtensionColorSpace, make([]byte, maxExtension+1)},
+		{"empty and too long values", all, "", []packet.HeaderExtension{
+			{packet.ExtensionAudioLevel, nil}, {packet.ExtensionColorSpace, make([]byte, maxExtension+1)},
 		}, nil},
-		{"the first of a kind", all, "", []HeaderExtension{
-			{ExtensionAudioLevel, []byte{1}}, {ExtensionAudioLevel, []byte{2}},
+		{"the first of a kind", all, "", []packet.HeaderExtension{
+			{packet.ExtensionAudioLevel, []byte{1}}, {packet.ExtensionAudioLevel, []byte{2}},
 		}, map[uint8]string{6: "\x01"}},
-		{"not the gateway's own", all, "0", []HeaderExtension{
-			{ExtensionMID, []byte("x")}, {ExtensionTransportCC, []byte{1, 2}},
+		{"not the gateway's own", all, "0", []packet.HeaderExtension{
+			{packet.ExtensionMID, []byte("x")}, {packet.ExtensionTransportCC, []byte{1, 2}},
 		}, map[uint8]string{4: "0"}},
-		{"everything", all, "0123456789abcdef", []HeaderExtension{
-			{ExtensionAudioLevel, full},
-			{ExtensionOrientation, full},
-			{ExtensionAbsCaptureTime, full},
-			{ExtensionPlayoutDelay, full},
-			{ExtensionColorSpace, full},
+		{"everything", all, "0123456789abcdef", []packet.HeaderExtension{
+			{packet.ExtensionAudioLevel, full},
+			{packet.ExtensionOrientation, full},
+			{packet.ExtensionAbsCaptureTime, full},
+			{packet.ExtensionPlayoutDelay, full},
+			{packet.ExtensionColorSpace, full},
 		}, map[uint8]string{4: "0123456789abcdef", 6: string(full), 7: string(full), 8: string(full), 9: string(full), 10: string(full)}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -78,7 +80,7 @@ func TestHeaderExtensions(t *testing.T) {
 					t.Errorf("got %+v", got)
 				}
 				want := len(tc.want)
-				if transport && ids[ExtensionTransportCC] != 0 {
+				if transport && ids[packet.ExtensionTransportCC] != 0 {
 					want++
 					if v := got.GetExtension(5); !bytes.Equal(v, []byte{0xab, 0xcd}) {
 						t.Errorf("got transport-wide number %x", v)
@@ -99,7 +101,7 @@ func TestHeaderExtensions(t *testing.T) {
 
 func TestHeaderWithHDR(t *testing.T) {
 	hdr := []byte("0123456789abcdefghijklmnopqr")
-	ids := newExtensionIDs(map[ExtensionKind]uint8{ExtensionMID: 1, ExtensionColorSpace: 8})
+	ids := newExtensionIDs(map[packet.ExtensionKind]uint8{packet.ExtensionMID: 1, packet.ExtensionColorSpace: 8})
 	for _, tc := range []struct {
 		mixed       bool
 		value, want []byte
@@ -109,7 +111,7 @@ func TestHeaderWithHDR(t *testing.T) {
 		{true, hdr[:4], hdr[:4], oneByteHeader},
 		{false, hdr, hdr[:4], oneByteHeader},
 	} {
-		h := header{mid: "1", ids: &ids, form: ids.form(tc.mixed), playoutDelay: 5<<24 | 0x616263, forward: []HeaderExtension{{ExtensionColorSpace, tc.value}}}
+		h := header{mid: "1", ids: &ids, form: ids.form(tc.mixed), playoutDelay: 5<<24 | 0x616263, forward: []packet.HeaderExtension{{packet.ExtensionColorSpace, tc.value}}}
 		b := make([]byte, maxHeader)
 		var got rtp.Header
 		if _, err := got.Unmarshal(b[:h.put(b)]); err != nil {
@@ -125,10 +127,10 @@ func TestHeaderWithHDR(t *testing.T) {
 // typicalHeader returns a header with a MID, a transport-wide sequence number and a
 // forwarded extension, and a buffer for it.
 func typicalHeader() (h header, b []byte) {
-	ids := newExtensionIDs(map[ExtensionKind]uint8{ExtensionMID: 1, ExtensionTransportCC: 2, ExtensionOrientation: 3})
+	ids := newExtensionIDs(map[packet.ExtensionKind]uint8{packet.ExtensionMID: 1, packet.ExtensionTransportCC: 2, packet.ExtensionOrientation: 3})
 	return header{
 		payloadType: 96, marker: true, ssrc: 1, mid: "1", ids: &ids, hasTransport: true,
-		forward: []HeaderExtension{{ExtensionOrientation, []byte{1}}},
+		forward: []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}},
 	}, make([]byte, bufferSize)
 }
 

@@ -3,6 +3,8 @@ package egress
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // segment is a run of packets of one binding whose outgoing index is their
@@ -128,7 +130,7 @@ const (
 )
 
 // record stores the checksum of the packet sent with index and that outgoing timestamp.
-func (c *checksumLog) record(p *Packet, timestamp uint32, index uint64, now time.Duration) {
+func (c *checksumLog) record(p *packet.Packet, timestamp uint32, index uint64, now time.Duration) {
 	switch n := len(c.entries); {
 	case c.count < n:
 	case n == 0:
@@ -144,12 +146,12 @@ func (c *checksumLog) record(p *Packet, timestamp uint32, index uint64, now time
 
 // match reports whether p is the packet sent with index. It returns false if the entry
 // has been overwritten.
-func (c *checksumLog) match(p *Packet, timestamp uint32, index uint64) bool {
+func (c *checksumLog) match(p *packet.Packet, timestamp uint32, index uint64) bool {
 	return c.entries[index%uint64(len(c.entries))] == entryFor(p, timestamp, index)
 }
 
 // entryFor combines what identifies a packet. The odd factor keeps a change of the index from
 // cancelling one of the timestamp.
-func entryFor(p *Packet, timestamp uint32, index uint64) uint32 {
-	return p.checksum() ^ timestamp ^ uint32(index)*0x9e3779b1
+func entryFor(p *packet.Packet, timestamp uint32, index uint64) uint32 {
+	return p.Checksum() ^ timestamp ^ uint32(index)*0x9e3779b1
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Join sends its keyframe immediately, continues the stream, and requests no other
@@ -18,7 +20,7 @@ func TestStreamJoin(t *testing.T) {
 	s.Bind(from, videoFormat, nil)
 	s.Write(from.key(base, 1000, "k1"))
 	s.Write(from.packet(base+1, 4000, "d1"))
-	var burst []*Packet
+	var burst []*packet.Packet
 	for i := range uint64(200) { // more than a paced start would send at once
 		burst = append(burst, to.packet(9000+base+i, 500000, strings.Repeat("k", 1000)))
 	}

@@ -1,6 +1,10 @@
 package egress
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 const (
 	// keyframeShare is the part of a link's estimate at which keyframes alone are sent.
@@ -13,7 +17,7 @@ const (
 // BindKeyframes is like Bind without a backlog, for a link that is too narrow for the video. The
 // stream sends only keyframes, at a rate that leaves the audio undisturbed, and omits those for
 // which there is no time. It requests none, and needs Adapt.
-func (s *Stream) BindKeyframes(src Source, f Format) {
+func (s *Stream) BindKeyframes(src packet.Source, f packet.Format) {
 	s.bind(&binding{source: src, format: f, keyframes: new(keyframeFilter)}, nil, false)
 }
 
@@ -38,7 +42,7 @@ func (s *Stream) keyframeRate() float64 {
 }
 
 // passesKeyframeFilter reports whether p belongs to a keyframe that is sent. Viewer.mu must be held.
-func (s *Stream) passesKeyframeFilter(p *Packet, now time.Time) bool {
+func (s *Stream) passesKeyframeFilter(p *packet.Packet, now time.Time) bool {
 	f, rate := s.current.keyframes, s.keyframeRate()
 	if p.Key && (p.Timestamp != f.timestamp || !f.passing) {
 		f.passing = s.catchup == nil && !now.Before(f.restUntil) && rate >= minKeyframeRate

@@ -3,6 +3,7 @@ package egress
 import (
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
 )
 
@@ -101,7 +102,7 @@ func (s *Stream) adaptedLink() *link {
 // numbers. That requires RTX, because an identical retransmission would repeat the
 // number.
 func (s *Stream) usesTransportCC(b *binding) bool {
-	return s.ids[ExtensionTransportCC] != 0 && s.rtx(b)
+	return s.ids[packet.ExtensionTransportCC] != 0 && s.rtx(b)
 }
 
 // assignTransportSeq gives h the next transport-wide sequence number.
@@ -228,7 +229,7 @@ func (l *link) pacingRate() float64 {
 
 // paceKeyframe paces a keyframe and the packets that follow it. Sent as one burst, it
 // would overflow the link's queue.
-func (l *link) paceKeyframe(key *Packet, now time.Time) {
+func (l *link) paceKeyframe(key *packet.Packet, now time.Time) {
 	s := l.video
 	s.holdBack(key)
 	wait, rate := max(0, l.decision.Clear-now.Sub(l.log.start)), s.pacingRate(now)

@@ -14,6 +14,7 @@ import (
 	"github.com/pion/rtp"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
 )
 
@@ -51,7 +52,7 @@ type lossyViewer struct {
 func lossyStreams() []StreamConfig {
 	streams := defaultStreams()
 	streams[1].FECSSRC, streams[1].FECPayloadType = videoFEC, fecType
-	streams[1].Extensions[ExtensionPlayoutDelay] = playoutID
+	streams[1].Extensions[packet.ExtensionPlayoutDelay] = playoutID
 	return streams
 }
 

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // TestJoiningViewerMemory limits a viewer's worst-case memory: catching up with
@@ -19,7 +21,7 @@ func TestJoiningViewerMemory(t *testing.T) {
 			plane := newPlane(discard, discardSocket{})
 			t.Cleanup(func() { _ = plane.Close() })
 			audio, video := newTrack(48000), newTrack(90000)
-			backlog := []*Packet{video.key(base, 0, string(make([]byte, 1000)))}
+			backlog := []*packet.Packet{video.key(base, 0, string(make([]byte, 1000)))}
 			for i := range uint64(100) {
 				backlog = append(backlog, video.packet(base+1+i, uint32(i)*300, string(make([]byte, 1000))))
 			}
@@ -31,7 +33,7 @@ func TestJoiningViewerMemory(t *testing.T) {
 				if err := v.Start(client.keys, viewerAddr); err != nil {
 					t.Fatal(err)
 				}
-				v.Stream("audio").Bind(audio, Format{PayloadType: 111, ClockRate: 48000}, nil)
+				v.Stream("audio").Bind(audio, packet.Format{PayloadType: 111, ClockRate: 48000}, nil)
 				v.Stream("audio").Write(audioSample)
 				s := v.Stream("video")
 				s.next, s.reached = 100, 100

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
 )
 
@@ -145,7 +146,7 @@ func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) (needsKeyfr
 	if len(batch) == 0 {
 		return false
 	}
-	var packets [32]*Packet
+	var packets [32]*packet.Packet
 	for i, l := range batch {
 		packets[i] = l.from.source.Packet(l.in)
 	}
@@ -223,7 +224,7 @@ func (s *Stream) repeatAtCodecChange(b *binding) {
 }
 
 // resendPacket handles the NACK of one packet. Viewer.mu must be held and the keys set.
-func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
+func (s *Stream) resendPacket(out *batch, l lookup, p *packet.Packet, now time.Time) {
 	v := s.viewer
 	if s.retransmits == nil {
 		s.retransmits = new(retransmitLog)
@@ -240,7 +241,7 @@ func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
 		return // not the packet that was sent: its source has restarted its sequence numbers
 	}
 	if w := s.addedMarkers; w != nil && w.high-l.index < windowSize && w.has(l.index) {
-		var marked Packet
+		var marked packet.Packet
 		p.CopyTo(&marked)
 		marked.Marker, p = true, &marked
 	}
@@ -285,7 +286,7 @@ func (s *Stream) sendsSecondCopy(l lookup) bool {
 
 // noteRepair records what a retransmission of video says about the viewer. gap is the time since
 // an earlier one. Viewer.mu must be held.
-func (s *Stream) noteRepair(l lookup, p *Packet, gap time.Duration, now time.Time) {
+func (s *Stream) noteRepair(l lookup, p *packet.Packet, gap time.Duration, now time.Time) {
 	switch attempts := s.retransmits.attempts(l.index); {
 	case attempts == 1 && !s.viewer.sendsFEC():
 		s.buffer.observe(s.lateness(l.from, p), now)
@@ -298,7 +299,7 @@ func (s *Stream) noteRepair(l lookup, p *Packet, gap time.Duration, now time.Tim
 }
 
 // retransmit sends one retransmission if the allowance covers it.
-func (s *Stream) retransmit(out *batch, l lookup, p *Packet, now time.Time) {
+func (s *Stream) retransmit(out *batch, l lookup, p *packet.Packet, now time.Time) {
 	v := s.viewer
 	if !v.spare.spend(len(p.Payload), 0, v.age(now)) {
 		s.noteDamage(l.index)
@@ -322,7 +323,7 @@ func (s *Stream) retransmit(out *batch, l lookup, p *Packet, now time.Time) {
 
 // transmitRTX sends a payload on the RTX SSRC, prefixed with its original sequence
 // number (RFC 4588 section 4).
-func (s *Stream) transmitRTX(out *batch, h *header, b *binding, p *Packet) (size int) {
+func (s *Stream) transmitRTX(out *batch, h *header, b *binding, p *packet.Packet) (size int) {
 	v := s.viewer
 	original, index := h.seq, s.rtxNext
 	s.rtxNext++

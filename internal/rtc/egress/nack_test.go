@@ -11,11 +11,13 @@ import (
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // startPlaying starts a viewer, sends it n video packets numbered from base, and
 // returns the first outgoing sequence number.
-func startPlaying(t *testing.T, f Format, n int) (v *Viewer, client *fakeClient, src *track, first uint16) {
+func startPlaying(t *testing.T, f packet.Format, n int) (v *Viewer, client *fakeClient, src *track, first uint16) {
 	t.Helper()
 	_, v, client = start(t, gcm, defaultStreams())
 	src = newTrack(90000)
@@ -97,7 +99,7 @@ func TestNACKAnsweredByIdenticalPacket(t *testing.T) {
 			for i := range uint64(5) {
 				p := src.packet(base+i, 0, "payload")
 				p.Key = i == 0
-				p.Extensions = []HeaderExtension{{ExtensionOrientation, []byte{byte(i)}}}
+				p.Extensions = []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{byte(i)}}}
 				s.Write(p)
 			}
 			sent := client.take()[1:]
@@ -293,16 +295,18 @@ func TestNACKAfterRebase(t *testing.T) {
 func TestNACKOfChangedPacket(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		change func(*Packet)
+		change func(*packet.Packet)
 	}{
-		{"payload", func(p *Packet) { p.Payload = []byte("other") }},
-		{"timestamp", func(p *Packet) { p.Timestamp++ }},
-		{"marker", func(p *Packet) { p.Marker = true }},
-		{"extension added", func(p *Packet) { p.Extensions = []HeaderExtension{{ExtensionOrientation, []byte{1}}} }},
+		{"payload", func(p *packet.Packet) { p.Payload = []byte("other") }},
+		{"timestamp", func(p *packet.Packet) { p.Timestamp++ }},
+		{"marker", func(p *packet.Packet) { p.Marker = true }},
+		{"extension added", func(p *packet.Packet) {
+			p.Extensions = []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}}
+		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			v, client, src, first := startPlaying(t, plainFormat, 3)
-			changed := new(Packet)
+			changed := new(packet.Packet)
 			src.Packet(base + 1).CopyTo(changed)
 			tc.change(changed)
 			src.mu.Lock()
@@ -322,9 +326,9 @@ func TestNACKOfChangedPacket(t *testing.T) {
 
 // Without its marker, a viewer of a lower spatial layer would never complete the frame.
 func TestNACKRestoresAddedMarker(t *testing.T) {
-	for ssrc, format := range map[uint32]Format{videoRTX: videoFormat, videoSSRC: plainFormat} {
+	for ssrc, format := range map[uint32]packet.Format{videoRTX: videoFormat, videoSSRC: plainFormat} {
 		v, client, src, first := startPlaying(t, format, 1)
-		end := new(Packet)
+		end := new(packet.Packet)
 		src.packet(base+1, 0, "end").CopyTo(end)
 		end.Marker, end.MarkerAdded = true, true
 		v.Stream("video").Write(end)
@@ -398,7 +402,7 @@ func TestHistoryIsBounded(t *testing.T) {
 
 // Encrypting two packets under one index would reveal the GCM authentication key.
 func TestIndexIsNeverUsedTwice(t *testing.T) {
-	for _, f := range []Format{videoFormat, plainFormat} {
+	for _, f := range []packet.Format{videoFormat, plainFormat} {
 		_, v, client := start(t, gcm, defaultStreams())
 		seen := map[uint64]string{} // SSRC and sequence number; fewer than 65536 packets
 		client.onRTP = func(ciphertext []byte, p *rtp.Packet) {
@@ -412,10 +416,10 @@ func TestIndexIsNeverUsedTwice(t *testing.T) {
 		rng := newRand(7)
 		for range 20 {
 			src := newTrack(90000)
-			var backlog []*Packet
+			var backlog []*packet.Packet
 			at := base + rng(1000)
 			if rng(2) == 0 {
-				backlog = []*Packet{src.key(at, 0, "backlog"), src.packet(at+1, 0, "backlog 2")}
+				backlog = []*packet.Packet{src.key(at, 0, "backlog"), src.packet(at+1, 0, "backlog 2")}
 				at += 2
 			}
 			s.Bind(src, f, backlog)

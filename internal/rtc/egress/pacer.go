@@ -1,6 +1,10 @@
 package egress
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 const (
 	paceTick = 5 * time.Millisecond
@@ -146,7 +150,7 @@ func (s *Stream) startBacklog(now time.Time) {
 
 // holdBack queues a live packet, and those after it until the link has room again. Sent at once,
 // they would overflow its queue or delay the audio. Viewer.mu must be held and the keys set.
-func (s *Stream) holdBack(p *Packet) {
+func (s *Stream) holdBack(p *packet.Packet) {
 	c := s.idle
 	if c == nil {
 		c = new(catchup)

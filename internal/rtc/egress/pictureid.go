@@ -1,6 +1,10 @@
 package egress
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 // VP8 and VP9 decoders track frames by the picture ID and TL0PICIDX in the payload
 // descriptor (RFC 7741 section 4.2, RFC 9628 section 4.2). Each source starts with its
@@ -30,8 +34,8 @@ type pictureShift struct {
 	observed  uint64 // the highest Packet.Seq sent, until wraps is set
 }
 
-// pictureIDs returns the values in the packet's payload descriptor.
-func (p *Packet) pictureIDs() (n pictureIDs) {
+// pictureIDsOf returns the values in the packet's payload descriptor.
+func pictureIDsOf(p *packet.Packet) (n pictureIDs) {
 	if at := int(p.PictureID); at != 0 && at+1 < len(p.Payload) {
 		n.hasID = true
 		n.id = uint16(p.Payload[at])
@@ -47,8 +51,8 @@ func (p *Packet) pictureIDs() (n pictureIDs) {
 }
 
 // shiftFor returns the offset that makes a source starting with first continue from n.
-func (n pictureIDs) shiftFor(first *Packet) (by pictureShift) {
-	from := first.pictureIDs()
+func (n pictureIDs) shiftFor(first *packet.Packet) (by pictureShift) {
+	from := pictureIDsOf(first)
 	if n.hasID && from.hasID {
 		by.id = n.id + 1 - from.id
 	}
@@ -59,8 +63,8 @@ func (n pictureIDs) shiftFor(first *Packet) (by pictureShift) {
 }
 
 // record stores the values with which p was sent.
-func (n *pictureIDs) record(p *Packet, by pictureShift) {
-	sent := p.pictureIDs()
+func (n *pictureIDs) record(p *packet.Packet, by pictureShift) {
+	sent := pictureIDsOf(p)
 	if sent.hasID {
 		n.id, n.hasID = sent.id+by.id, true
 	}
@@ -70,12 +74,12 @@ func (n *pictureIDs) record(p *Packet, by pictureShift) {
 }
 
 // observe detects a source that wraps at 7 bits. Call it before p is first sent.
-func (by *pictureShift) observe(p *Packet) {
+func (by *pictureShift) observe(p *packet.Packet) {
 	if by.id == 0 || by.wraps || p.Seq <= by.observed {
 		return
 	}
 	by.observed = p.Seq
-	switch n := p.pictureIDs(); {
+	switch n := pictureIDsOf(p); {
 	case !n.short:
 		by.lastShort = 0
 	case uint8(n.id) < by.lastShort:
@@ -86,14 +90,14 @@ func (by *pictureShift) observe(p *Packet) {
 }
 
 // changes reports whether the shift modifies the payload of p.
-func (by *pictureShift) changes(p *Packet) bool {
+func (by *pictureShift) changes(p *packet.Packet) bool {
 	return (by.id != 0 || by.tl0 != 0) && (p.PictureID != 0 || p.TL0 != 0)
 }
 
 // copyPayload copies p.Payload to buf with the shifted values, and returns its length, which
 // may have grown by one byte.
-func (by *pictureShift) copyPayload(buf []byte, p *Packet) int {
-	size, n := copy(buf, p.Payload), p.pictureIDs()
+func (by *pictureShift) copyPayload(buf []byte, p *packet.Packet) int {
+	size, n := copy(buf, p.Payload), pictureIDsOf(p)
 	if n.hasTL0 {
 		buf[p.TL0] = n.tl0 + by.tl0
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp/codecs"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // numbering describes a source's VP8 descriptor: a 15-bit, 7-bit or no picture ID, and
@@ -19,7 +21,7 @@ type numbering struct {
 }
 
 // packet returns a VP8 packet with this descriptor.
-func (n numbering) packet(src *track, seq uint64, timestamp uint32, body string) *Packet {
+func (n numbering) packet(src *track, seq uint64, timestamp uint32, body string) *packet.Packet {
 	b := []byte{0x90, 0}
 	p := src.packet(seq, timestamp, "")
 	if strings.ContainsAny(n.kinds, "iI") {
@@ -70,7 +72,7 @@ func TestPictureIDsContinue(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			_, v, client := start(t, gcm, defaultStreams())
 			s := v.Stream("video")
-			var shared []*Packet
+			var shared []*packet.Packet
 			var before [][]byte
 			play := func(src *track, n numbering) {
 				for i := range 2 {
@@ -114,7 +116,7 @@ func TestShortPictureIDs(t *testing.T) {
 		"wrapping":    {[]numbering{{126, 1, "il"}, {127, 2, "il"}, {0, 3, "il"}, {1, 4, "il"}}, []uint16{301, 302, 303 % 128, 304 % 128}},
 		"15-bit wrap": {[]numbering{{32766, 1, "Il"}, {32767, 2, "Il"}, {0, 3, "il"}, {1, 4, "il"}}, []uint16{301, 302, 303, 304}},
 	} {
-		for repair, format := range map[string]Format{"RTX": videoFormat, "plain": plainFormat} {
+		for repair, format := range map[string]packet.Format{"RTX": videoFormat, "plain": plainFormat} {
 			t.Run(name+"/"+repair, func(t *testing.T) {
 				_, v, client := start(t, gcm, defaultStreams())
 				s := v.Stream("video")
@@ -158,7 +160,7 @@ func TestShortPictureIDs(t *testing.T) {
 // A retransmission keeps its picture IDs, even after another source change. Without RTX
 // it is byte for byte identical.
 func TestPictureIDsInRetransmissions(t *testing.T) {
-	for name, format := range map[string]Format{"RTX": videoFormat, "plain": plainFormat} {
+	for name, format := range map[string]packet.Format{"RTX": videoFormat, "plain": plainFormat} {
 		t.Run(name, func(t *testing.T) {
 			_, v, client := start(t, gcm, defaultStreams())
 			s := v.Stream("video")
@@ -247,7 +249,7 @@ func newRenumberedSender(t testing.TB) (next func()) {
 		t.Fatal(err)
 	}
 	s := v.Stream("video")
-	var p *Packet
+	var p *packet.Packet
 	for id := range uint16(2) {
 		src := newTrack(90000)
 		p = numbering{100 * id, 7, "Il"}.packet(src, base, 0, strings.Repeat("v", 1194))

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // The playout-delay extension holds two limits of 12 bits each.
@@ -39,12 +40,12 @@ const (
 func (s *Stream) SetPlayoutDelay(least, most time.Duration) {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
-	id := s.ids[ExtensionPlayoutDelay]
+	id := s.ids[packet.ExtensionPlayoutDelay]
 	if id == 0 || s.sent {
 		return
 	}
 	s.playoutDelay, s.buffer = encodePlayoutDelay(id, least, most), nil
-	s.ids[ExtensionPlayoutDelay] = 0 // stops forwarding
+	s.ids[packet.ExtensionPlayoutDelay] = 0 // stops forwarding
 }
 
 // encodePlayoutDelay returns the value of header.playoutDelay.
@@ -61,19 +62,19 @@ func encodePlayoutDelay(id uint8, least, most time.Duration) uint32 {
 func (s *Stream) AdaptPlayoutDelay() {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
-	if id := s.ids[ExtensionPlayoutDelay]; id != 0 {
+	if id := s.ids[packet.ExtensionPlayoutDelay]; id != 0 {
 		s.buffer = &adaptiveBuffer{id: id}
 	}
 }
 
 // playoutElement returns the playout-delay element that the gateway writes for p, or 0.
 // Viewer.mu must be held.
-func (s *Stream) playoutElement(b *binding, p *Packet) uint32 {
+func (s *Stream) playoutElement(b *binding, p *packet.Packet) uint32 {
 	if s.buffer == nil {
 		return s.playoutDelay
 	}
 	for _, e := range p.Extensions {
-		b.delays = b.delays || e.Kind == ExtensionPlayoutDelay
+		b.delays = b.delays || e.Kind == packet.ExtensionPlayoutDelay
 	}
 	if b.delays || !s.rtx(b) {
 		return 0
@@ -82,7 +83,7 @@ func (s *Stream) playoutElement(b *binding, p *Packet) uint32 {
 }
 
 // lateness returns how long after its frame's turn a packet is sent. Viewer.mu must be held.
-func (s *Stream) lateness(b *binding, p *Packet) time.Duration {
+func (s *Stream) lateness(b *binding, p *packet.Packet) time.Duration {
 	const frameTime = time.Second / 30 // s.last is up to that old
 	return rtptime.Duration32(int32(s.last-b.timestamp(p)), max(1, b.format.ClockRate)) + frameTime/2
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestPlayoutDelay(t *testing.T) {
@@ -20,7 +22,7 @@ func TestPlayoutDelay(t *testing.T) {
 		"not negotiated": {0, []time.Duration{0, 0}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, v, client := start(t, gcm, []StreamConfig{{Kind: "video", SSRC: videoSSRC, RTXSSRC: videoRTX, Extensions: map[ExtensionKind]uint8{ExtensionPlayoutDelay: tc.id}}})
+			_, v, client := start(t, gcm, []StreamConfig{{Kind: "video", SSRC: videoSSRC, RTXSSRC: videoRTX, Extensions: map[packet.ExtensionKind]uint8{packet.ExtensionPlayoutDelay: tc.id}}})
 			s, src := v.Stream("video"), newTrack(90000)
 			if tc.limits != nil {
 				s.SetPlayoutDelay(tc.limits[0], tc.limits[1])
@@ -37,8 +39,8 @@ func TestPlayoutDelay(t *testing.T) {
 				return got[0].SequenceNumber
 			}
 			p := src.key(base, 0, "key")
-			p.Extensions = []HeaderExtension{{ExtensionPlayoutDelay, []byte{0, 0x10, 2}}}
-			s.Join(src, videoFormat, []*Packet{p})
+			p.Extensions = []packet.HeaderExtension{{packet.ExtensionPlayoutDelay, []byte{0, 0x10, 2}}}
+			s.Join(src, videoFormat, []*packet.Packet{p})
 			seq := receive(videoSSRC)
 			s.SetPlayoutDelay(time.Minute, time.Minute) // too late
 			client.nack(v, videoSSRC, seq)

@@ -9,6 +9,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // profiles lists the supported SRTP profiles.
@@ -82,7 +83,7 @@ func TestProtectorAgreesWithPion(t *testing.T) {
 func encryptAndDecrypt(t *testing.T, p protect.RTPCipher, peer *srtp.Context, ssrc uint32, index uint64, extensions bool) {
 	t.Helper()
 	payload := fmt.Appendf(nil, "payload of packet %d, and some more to cross AES blocks", index)
-	ids := newExtensionIDs(map[ExtensionKind]uint8{ExtensionMID: 3, ExtensionTransportCC: 4})
+	ids := newExtensionIDs(map[packet.ExtensionKind]uint8{packet.ExtensionMID: 3, packet.ExtensionTransportCC: 4})
 	h := header{payloadType: 111, marker: true, seq: uint16(index), timestamp: 42, ssrc: ssrc, ids: &ids}
 	if extensions {
 		h.mid, h.transportSeq, h.hasTransport = "video0", 0x1234, true

@@ -3,6 +3,8 @@ package egress
 import (
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // maxQueue limits the packets that wait for the shard. It is a few seconds of video,
@@ -12,7 +14,7 @@ const maxQueue = 2048
 // queue holds the packets written to a stream and not yet sent.
 type queue struct {
 	mu      sync.Mutex // guards the fields below; held only briefly
-	packets []*Packet
+	packets []*packet.Packet
 	flow    *flow // of the bound source; nil if there is none
 	state   queueState
 }
@@ -53,7 +55,7 @@ func (s *Stream) setFlow(f *flow) {
 // After a video source is bound without a backlog, packets before its first keyframe
 // are dropped. A packet with an empty payload is skipped without leaving a sequence
 // number gap.
-func (s *Stream) Write(p *Packet) {
+func (s *Stream) Write(p *packet.Packet) {
 	due := p.Marker || s.kind == "audio"
 	q := &s.queue
 	q.mu.Lock()
@@ -96,7 +98,7 @@ func (s *Stream) release(from queueState, since time.Time) {
 
 // takeQueue removes the queued packets and returns them in into. Unless whole is set,
 // it takes only the first part of a long video queue and reports more.
-func (s *Stream) takeQueue(into []*Packet, whole bool) (packets []*Packet, more bool) {
+func (s *Stream) takeQueue(into []*packet.Packet, whole bool) (packets []*packet.Packet, more bool) {
 	q := &s.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,7 +162,7 @@ func (s *Stream) flushQueue(out *batch, now time.Time) {
 // deliver sends packets of the current binding, or queues them behind a running
 // catch-up. It returns the source from which to request a keyframe, if any. Viewer.mu
 // must be held.
-func (s *Stream) deliver(out *batch, packets []*Packet, now time.Time) (keyframeSource Source) {
+func (s *Stream) deliver(out *batch, packets []*packet.Packet, now time.Time) (keyframeSource packet.Source) {
 	b := s.current
 	if b == nil || len(packets) == 0 {
 		return nil

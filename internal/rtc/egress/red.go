@@ -3,9 +3,10 @@ package egress
 import (
 	"cmp"
 	"encoding/binary"
-	"hash/maphash"
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -18,17 +19,11 @@ const (
 	maxRED = 1150
 )
 
-// Block is the payload of an earlier packet that a later one repeats (RFC 2198).
-type Block struct {
-	Age     uint32 // timestamp offset from the later packet
-	Payload []byte
-}
-
 // redundant returns those of the blocks, newest first, that can be sent with p.
 // Without blocks, p is sent as plain Opus. Packets from before the binding's first are
 // excluded, because for the viewer that time belongs to another source. The result is
 // deterministic, so a retransmission is identical.
-func (b *binding) redundant(p *Packet, blocks []Block) []Block {
+func (b *binding) redundant(p *packet.Packet, blocks []packet.Block) []packet.Block {
 	if b.format.REDPayloadType == 0 {
 		return nil
 	}
@@ -42,7 +37,7 @@ func (b *binding) redundant(p *Packet, blocks []Block) []Block {
 }
 
 // addedSize returns the bytes that blocks add to a packet.
-func addedSize(blocks []Block) (size int) {
+func addedSize(blocks []packet.Block) (size int) {
 	for _, b := range blocks {
 		size += blockHeader + len(b.Payload)
 	}
@@ -53,13 +48,13 @@ func addedSize(blocks []Block) (size int) {
 // muted audio can reach it.
 type earlierAudio struct {
 	from    *binding
-	packets [maxDepth]*Packet // the newest first
-	blocks  [maxDepth]Block   // reused by blocksFor
+	packets [maxDepth]*packet.Packet // the newest first
+	blocks  [maxDepth]packet.Block   // reused by blocksFor
 }
 
 // blocksFor returns the blocks for the first transmission of p. onDemand reports that the viewer's
 // loss calls for more than the publisher has repeated. Viewer.mu must be held.
-func (s *Stream) blocksFor(p *Packet, now time.Time) (blocks []Block, onDemand bool) {
+func (s *Stream) blocksFor(p *packet.Packet, now time.Time) (blocks []packet.Block, onDemand bool) {
 	v, b := s.viewer, s.current
 	blocks = b.redundant(p, p.Redundant)
 	if v.audioDepth() == 0 || v.redundancy.earlier.from != b {
@@ -71,7 +66,7 @@ func (s *Stream) blocksFor(p *Packet, now time.Time) (blocks []Block, onDemand b
 		if q == nil || q.Seq != p.Seq-1-uint64(i) {
 			break
 		}
-		own = append(own, Block{Age: p.Timestamp - q.Timestamp, Payload: q.Payload})
+		own = append(own, packet.Block{Age: p.Timestamp - q.Timestamp, Payload: q.Payload})
 	}
 	own = b.redundant(p, own)
 	if len(own) > len(blocks) && v.spare.spend(addedSize(own)-addedSize(blocks), redundancyReserve, v.age(now)) {
@@ -82,7 +77,7 @@ func (s *Stream) blocksFor(p *Packet, now time.Time) (blocks []Block, onDemand b
 
 // transmitRED is like transmit for a packet with redundant blocks, which it writes
 // oldest first.
-func (s *Stream) transmitRED(out *batch, h *header, f Format, blocks []Block, primary []byte, index uint64) (size int) {
+func (s *Stream) transmitRED(out *batch, h *header, f packet.Format, blocks []packet.Block, primary []byte, index uint64) (size int) {
 	h.payloadType = f.REDPayloadType
 	buf := out.reserve()
 	n := h.put(buf)
@@ -101,7 +96,7 @@ func (s *Stream) transmitRED(out *batch, h *header, f Format, blocks []Block, pr
 
 // sentAudio counts the blocks of a first transmission, and keeps the packet if it is to be
 // repeated. The publisher's own blocks count as media. Viewer.mu must be held.
-func (s *Stream) sentAudio(out *batch, p *Packet, blocks []Block, onDemand bool) {
+func (s *Stream) sentAudio(out *batch, p *packet.Packet, blocks []packet.Block, onDemand bool) {
 	v, b := s.viewer, s.current
 	added := addedSize(blocks)
 	s.octets += uint32(added)
@@ -122,7 +117,7 @@ func (s *Stream) sentAudio(out *batch, p *Packet, blocks []Block, onDemand bool)
 	if e.from != b {
 		*e = earlierAudio{from: b}
 	}
-	if i := slices.IndexFunc(e.packets[:], func(q *Packet) bool { return q == nil || q.Seq < p.Seq }); i >= 0 {
+	if i := slices.IndexFunc(e.packets[:], func(q *packet.Packet) bool { return q == nil || q.Seq < p.Seq }); i >= 0 {
 		copy(e.packets[i+1:], e.packets[i:])
 		e.packets[i] = p
 	}
@@ -138,13 +133,4 @@ func (v *Viewer) audioRate(depth int) float64 {
 	}
 	size := int(s.meanSize)
 	return float64(8 * packetsPerSecond * (packetOverhead + size + depth*(blockHeader+size)))
-}
-
-// sumBlocks extends the checksum of a packet to its blocks.
-func sumBlocks(sum uint64, blocks []Block) uint64 {
-	for _, b := range blocks {
-		sum = sum*31 + maphash.Bytes(checksumSeed, b.Payload)
-		sum = sum*31 + maphash.Comparable(checksumSeed, b.Age)
-	}
-	return sum
 }

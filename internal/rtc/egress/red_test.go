@@ -4,15 +4,17 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
-var redFormat = Format{PayloadType: 109, REDPayloadType: 63, ClockRate: 48000, NACK: true}
+var redFormat = packet.Format{PayloadType: 109, REDPayloadType: 63, ClockRate: 48000, NACK: true}
 
 // redPacket returns the n-th 20 ms packet with redundant blocks, newest first.
-func (t *track) redPacket(n uint64, payload string, blocks ...string) *Packet {
+func (t *track) redPacket(n uint64, payload string, blocks ...string) *packet.Packet {
 	p := t.packet(base+n, uint32(n)*960, payload)
 	for i, b := range blocks {
-		p.Redundant = append(p.Redundant, Block{Age: uint32(i+1) * 960, Payload: []byte(b)})
+		p.Redundant = append(p.Redundant, packet.Block{Age: uint32(i+1) * 960, Payload: []byte(b)})
 	}
 	return p
 }
@@ -22,9 +24,9 @@ func TestREDPayloads(t *testing.T) {
 	long := bytes.Repeat([]byte("x"), maxBlockSize+1)
 	for _, c := range []struct {
 		name   string
-		format Format
+		format packet.Format
 		first  uint64 // the source's first packet for this viewer; packet 5 is checked
-		change func(*Packet)
+		change func(*packet.Packet)
 		pt     uint8
 		want   string
 	}{
@@ -32,11 +34,11 @@ func TestREDPayloads(t *testing.T) {
 		{"second of a source", redFormat, 4, nil, 63, one},
 		{"first of a source", redFormat, 5, nil, 109, "c"},
 		{"not negotiated", audioFormat, 3, nil, 111, "c"},
-		{"no blocks", redFormat, 3, func(p *Packet) { p.Redundant = nil }, 109, "c"},
-		{"too old", redFormat, 3, func(p *Packet) { p.Redundant[1].Age = maxBlockAge + 1 }, 63, one},
-		{"not earlier", redFormat, 3, func(p *Packet) { p.Redundant[0].Age = 0 }, 109, "c"},
-		{"long block", redFormat, 3, func(p *Packet) { p.Redundant[1].Payload = long }, 63, one},
-		{"long packet", redFormat, 3, func(p *Packet) { p.Payload, p.Redundant[0].Payload = long[:600], long[:600] }, 109, strings.Repeat("x", 600)},
+		{"no blocks", redFormat, 3, func(p *packet.Packet) { p.Redundant = nil }, 109, "c"},
+		{"too old", redFormat, 3, func(p *packet.Packet) { p.Redundant[1].Age = maxBlockAge + 1 }, 63, one},
+		{"not earlier", redFormat, 3, func(p *packet.Packet) { p.Redundant[0].Age = 0 }, 109, "c"},
+		{"long block", redFormat, 3, func(p *packet.Packet) { p.Redundant[1].Payload = long }, 63, one},
+		{"long packet", redFormat, 3, func(p *packet.Packet) { p.Payload, p.Redundant[0].Payload = long[:600], long[:600] }, 109, strings.Repeat("x", 600)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, v, client := start(t, gcm, defaultStreams())
@@ -115,8 +117,7 @@ func TestREDAllocations(t *testing.T) {
 	s.Bind(src, redFormat, nil)
 	p := src.redPacket(0, "c", "b", "a")
 	got := testing.AllocsPerRun(500, func() {
-		p.Seq++
-		p.sum.Store(0)
+		*p = packet.Packet{Seq: p.Seq + 1, Timestamp: p.Timestamp, Payload: p.Payload, Redundant: p.Redundant} // without its checksum
 		s.Write(p)
 		plane.flushAll()
 	})

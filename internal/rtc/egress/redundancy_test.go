@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestRedundancyFollowsLoss(t *testing.T) {
@@ -189,11 +191,11 @@ func TestRedundancyDoesNotAllocate(t *testing.T) {
 	audio.Bind(voice, redFormat, nil)
 	video.Bind(picture, videoFormat, nil)
 	const runs = 500
-	var packets [][2]*Packet
+	var packets [][2]*packet.Packet
 	for n := range uint64(2 * runs) {
 		frame := picture.key(base+n, uint32(n)*3000, string(make([]byte, 1000)))
 		frame.Marker = true
-		packets = append(packets, [2]*Packet{voice.packet(base+n, uint32(n)*960, "audio"), frame})
+		packets = append(packets, [2]*packet.Packet{voice.packet(base+n, uint32(n)*960, "audio"), frame})
 	}
 	v.redundancy = &redundancy{depth: maxDepth, block: minFECBlock}
 	got := testing.AllocsPerRun(runs, func() {

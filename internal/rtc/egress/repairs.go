@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 // more than the link's queue holds, and gives up within a second.
 type repair struct {
 	lookup
-	packet *Packet
+	packet *packet.Packet
 }
 
 // mustDeferRepair reports whether a retransmission has to wait. Viewer.mu must be held.
@@ -29,7 +31,7 @@ func (s *Stream) mustDeferRepair() bool {
 }
 
 // deferRepair queues a retransmission, unless it waits already or is under way. Viewer.mu must be held.
-func (s *Stream) deferRepair(l lookup, p *Packet, now time.Time) {
+func (s *Stream) deferRepair(l lookup, p *packet.Packet, now time.Time) {
 	v := s.viewer
 	i, waits := slices.BinarySearchFunc(s.repairs, l.index, func(r repair, index uint64) int { return cmp.Compare(r.index, index) })
 	underWay := s.retransmits != nil && s.retransmits.isRecent(l.index, now.Sub(v.start), v.stats.RTT+nackMargin)
@@ -57,7 +59,7 @@ func (s *Stream) sendDeferredRepair(out *batch, now time.Time) {
 
 // dropStaleRepairs gives up the retransmissions that wait, and the packets behind them, if a new
 // keyframe is far ahead of them. Viewer.mu must be held.
-func (s *Stream) dropStaleRepairs(key *Packet) {
+func (s *Stream) dropStaleRepairs(key *packet.Packet) {
 	if len(s.repairs) == 0 || s.repairs[0].from != s.current {
 		return
 	}

@@ -1,6 +1,10 @@
 package egress
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 // A receiver can discard its first packets without seeing a gap: Firefox
 // rebuilds its video receiver just after the handshake. It then sends keyframe
@@ -32,7 +36,7 @@ func (v *Viewer) awaitKeys(now time.Time) {
 // transport-wide feedback, do not wait: they ask for what they missed. Viewer.mu must be held.
 func (s *Stream) awaitsKeys(now time.Time) bool {
 	v := s.viewer
-	return s.kind == "video" && s.ids[ExtensionTransportCC] == 0 && max(0, v.age(now)) < v.keysExpected
+	return s.kind == "video" && s.ids[packet.ExtensionTransportCC] == 0 && max(0, v.age(now)) < v.keysExpected
 }
 
 // replayState decides which keyframe requests are answered from the cache. It is guarded by Viewer.mu,
@@ -109,7 +113,7 @@ func (s *Stream) takeReplay(now time.Time, lost bool) bool {
 
 // isReplay reports whether a backlog that starts with p repeats packets that the stream
 // has already sent from the same source. Viewer.mu must be held.
-func (s *Stream) isReplay(p *Packet) bool {
+func (s *Stream) isReplay(p *packet.Packet) bool {
 	from, seq, ok := s.past.source(s.next - 1)
 	return ok && from.source == s.current.source && p.Seq <= seq
 }

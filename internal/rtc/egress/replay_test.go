@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/pion/rtcp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestLostStartIsLimited(t *testing.T) {
@@ -124,7 +126,7 @@ func TestBacklogWaitsForTheViewersKeys(t *testing.T) {
 					requestKeyframe(t, v, client, videoSSRC)
 				}
 				connected := time.Now()
-				v.Stream("video").Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
+				v.Stream("video").Bind(src, videoFormat, []*packet.Packet{src.key(base, 0, "k")})
 				time.Sleep(time.Second)
 				if got := v.Stats().FirstVideo.Sub(connected); got != tc.want {
 					t.Errorf("got video after %v, want %v", got, tc.want)
@@ -151,7 +153,7 @@ func TestReplayLeavesNoTimestampDebt(t *testing.T) {
 		}
 		next := newTrack(90000)
 		next.silent = true
-		s.Join(next, videoFormat, []*Packet{next.key(base, 0, "k")})
+		s.Join(next, videoFormat, []*packet.Packet{next.key(base, 0, "k")})
 		step := client.takeRTP(videoSSRC)[0].Timestamp - sent[len(sent)-1].Timestamp
 		if step < 2*90000 || step > 2*90000+6000 {
 			t.Errorf("got a step of %d ticks, want the two seconds that have passed", step)
@@ -166,15 +168,15 @@ func TestRetransmissionAcrossAReplay(t *testing.T) {
 		want      int
 	}{
 		"same keyframe": {want: 1, bindAgain: func(s *Stream, src *track) {
-			s.Bind(src, videoFormat, []*Packet{src.Packet(base), src.Packet(base + 1)})
+			s.Bind(src, videoFormat, []*packet.Packet{src.Packet(base), src.Packet(base + 1)})
 		}},
 		"another keyframe": {want: 1, bindAgain: func(s *Stream, src *track) {
-			s.Bind(src, videoFormat, []*Packet{src.key(base+2, 9000, "k")})
+			s.Bind(src, videoFormat, []*packet.Packet{src.key(base+2, 9000, "k")})
 		}},
 		"layer switch and back": {want: 1, bindAgain: func(s *Stream, src *track) {
 			other := newTrack(90000)
-			s.Join(other, videoFormat, []*Packet{other.key(base, 9000, "k")})
-			s.Join(src, videoFormat, []*Packet{src.key(base+3, 12000, "k")})
+			s.Join(other, videoFormat, []*packet.Packet{other.key(base, 9000, "k")})
+			s.Join(src, videoFormat, []*packet.Packet{src.key(base+3, 12000, "k")})
 		}},
 		"unmute": {want: 1, bindAgain: func(s *Stream, src *track) {
 			s.Hold()
@@ -183,14 +185,14 @@ func TestRetransmissionAcrossAReplay(t *testing.T) {
 			s.Write(src.key(base+3, 12000, "k"))
 		}},
 		"restarted sequence numbers": {want: 0, bindAgain: func(s *Stream, src *track) {
-			s.Bind(src, videoFormat, []*Packet{src.key(base, 9000, "k"), src.packet(base+1, 12000, "other")})
+			s.Bind(src, videoFormat, []*packet.Packet{src.key(base, 9000, "k"), src.packet(base+1, 12000, "other")})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, v, client := start(t, gcm, defaultStreams())
 				s, src := v.Stream("video"), newTrack(90000)
-				s.Bind(src, videoFormat, []*Packet{src.key(base, 3000, "k"), src.packet(base+1, 6000, "lost")})
+				s.Bind(src, videoFormat, []*packet.Packet{src.key(base, 3000, "k"), src.packet(base+1, 6000, "lost")})
 				time.Sleep(paceTick)
 				lost := client.takeRTP(videoSSRC)[1]
 				tc.bindAgain(s, src)

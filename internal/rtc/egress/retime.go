@@ -3,6 +3,8 @@ package egress
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -36,7 +38,7 @@ type schedule struct {
 
 // startRetiming sets the schedule of a catch-up, which may be nil, whose first packet p is about to
 // be sent. It reports whether the catch-up is retimed.
-func (c *catchup) startRetiming(p *Packet, now time.Time) bool {
+func (c *catchup) startRetiming(p *packet.Packet, now time.Time) bool {
 	if c == nil || !c.retimes {
 		return false
 	}
@@ -65,7 +67,7 @@ func (c *catchup) isDue(now time.Time) bool {
 }
 
 // retime gives the frame of p its timestamp, if it is retimed and has none yet. Viewer.mu must be held.
-func (s *Stream) retime(p *Packet, now time.Time) {
+func (s *Stream) retime(p *packet.Packet, now time.Time) {
 	if c := s.catchup; c != nil && c.retimes {
 		live := c.schedule.live + uint32(now.Sub(c.schedule.from).Seconds()*float64(c.clockRate))
 		s.retimeTo(p, laterTimestamp(live, c.newest), now)
@@ -74,14 +76,14 @@ func (s *Stream) retime(p *Packet, now time.Time) {
 
 // endRetiming is called when the catch-up skips to a keyframe. From there, frames keep their
 // timestamps as far as those increase. Viewer.mu must be held.
-func (s *Stream) endRetiming(key *Packet, now time.Time) {
+func (s *Stream) endRetiming(key *packet.Packet, now time.Time) {
 	if s.catchup.retimes && s.current.open {
 		s.retimeTo(key, key.Timestamp, now)
 	}
 	s.catchup.retimes = false
 }
 
-func (s *Stream) retimeTo(p *Packet, to uint32, now time.Time) {
+func (s *Stream) retimeTo(p *packet.Packet, to uint32, now time.Time) {
 	b := s.current
 	if b.retimed == nil {
 		b.retimed = new(retiming)
@@ -116,7 +118,7 @@ type retimedFrame struct{ from, to uint32 }
 
 // isRetimed reports whether the retiming may apply to p. It ends before the timestamps can wrap, and
 // when they jump back.
-func (b *binding) isRetimed(p *Packet) bool {
+func (b *binding) isRetimed(p *packet.Packet) bool {
 	r := b.retimed
 	return r != nil && p.Seq-b.first < maxOverlapPackets && int32(p.Timestamp-r.frames[0].from) > -int32(b.format.ClockRate)
 }

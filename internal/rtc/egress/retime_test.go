@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestRetimedStartFollowsArrivalTimes(t *testing.T) {
@@ -47,7 +49,7 @@ func TestRetransmissionWithoutRTXKeepsItsTimestamp(t *testing.T) {
 		_, v, client := start(t, gcm, defaultStreams())
 		s, source := v.Stream("video"), newTrack(90000)
 		s.RetimeStart()
-		var backlog []*Packet
+		var backlog []*packet.Packet
 		for i := range uint64(10) {
 			p := source.packet(base+i, uint32(i)*9000, "P")
 			p.Key, p.Marker = i == 0, true

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 var errNoKeys = errors.New("egress: RTCP received before the SRTP keys were set")
@@ -76,7 +78,7 @@ const maxStreams = 2
 type rtcpActions struct {
 	// keyframeSources holds, per stream, the source to ask for a keyframe, so that
 	// several requests become one.
-	keyframeSources [maxStreams]Source
+	keyframeSources [maxStreams]packet.Source
 	replay          func() // see Stream.OnLostStart
 	nacks           []byte // the datagram, starting at its first NACK
 	step            bool   // the datagram had feedback about the link

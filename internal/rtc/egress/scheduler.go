@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // The priorities of flows, highest first.
@@ -21,7 +23,7 @@ type scheduler struct {
 	holding atomic.Int32
 
 	mu      sync.Mutex // guards the fields below; acquired after every other lock
-	flows   map[Source]*flow
+	flows   map[packet.Source]*flow
 	unbound flow // for streams without a source
 	turns   [priorities]flowList
 	serving *flow    // has its turn, and is in no list
@@ -91,7 +93,7 @@ func (l *flowList) pop() *flow {
 }
 
 // join returns the flow for a stream of the given kind that is being bound to src.
-func (sc *scheduler) join(src Source, kind string) *flow {
+func (sc *scheduler) join(src packet.Source, kind string) *flow {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	f := sc.flows[src]
@@ -107,7 +109,7 @@ func (sc *scheduler) join(src Source, kind string) *flow {
 }
 
 // leave undoes join. Streams that still wait in the flow are served as usual.
-func (sc *scheduler) leave(src Source) {
+func (sc *scheduler) leave(src packet.Source) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	f := sc.flows[src]

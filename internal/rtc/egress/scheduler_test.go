@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // orderSocket records the destination port and kind of each RTP packet.
@@ -56,7 +58,7 @@ func (s steppedShard) addRoom(t *testing.T, number uint16, viewers int) *testRoo
 }
 
 // keyframe returns the packets of the room's next keyframe.
-func (r *testRoom) keyframe(packets int) (frame []*Packet) {
+func (r *testRoom) keyframe(packets int) (frame []*packet.Packet) {
 	for i := range packets {
 		p := r.video.packet(r.videoSeq, 0, "video")
 		p.Key, p.Marker = i == 0, i == packets-1

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -68,7 +69,7 @@ func newShard(p *Plane, conn PacketWriter) *shard {
 	s := newSocket(conn)
 	sh := &shard{
 		plane: p, socket: s, wake: make(chan struct{}, 1),
-		scheduler: scheduler{flows: make(map[Source]*flow)},
+		scheduler: scheduler{flows: make(map[packet.Source]*flow)},
 		out:       newBatch(s, &p.count, shardArena, shardMessages), drained: time.Now(),
 	}
 	s.overflow.owner, s.overflow.wake = sh.out, sh.wake

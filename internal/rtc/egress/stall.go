@@ -1,6 +1,10 @@
 package egress
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 // When a link between two nodes returns, it delivers at once what it has missed. A browser that
 // gets those packets as they are keeps freezing for seconds, and plays the audio late for longer.
@@ -21,18 +25,18 @@ func (s *Stream) silence(now time.Time) time.Duration {
 }
 
 // overdue returns how late p is if it ends a stall, and otherwise 0. Viewer.mu must be held.
-func (s *Stream) overdue(p *Packet, now time.Time) time.Duration {
+func (s *Stream) overdue(p *packet.Packet, now time.Time) time.Duration {
 	if s.silence(now) < minStall {
 		return 0
 	}
-	if late := now.Sub(p.arrival(now)); late >= minStall && late < maxStep {
+	if late := now.Sub(arrivalOf(p, now)); late >= minStall && late < maxStep {
 		return late
 	}
 	return 0
 }
 
 // skipsOverdueAudio reports whether to leave out p. Viewer.mu must be held.
-func (s *Stream) skipsOverdueAudio(p *Packet, now time.Time) bool {
+func (s *Stream) skipsOverdueAudio(p *packet.Packet, now time.Time) bool {
 	if s.kind == "video" || s.overdue(p, now) == 0 {
 		return false
 	}
@@ -44,7 +48,7 @@ func (s *Stream) skipsOverdueAudio(p *Packet, now time.Time) bool {
 
 // hurryOverdueVideo makes the frames from p on play quickly until they are on time, if p is overdue and
 // begins a frame. The frames before it keep their binding, and so their timestamps. Viewer.mu must be held.
-func (s *Stream) hurryOverdueVideo(p *Packet, now time.Time) {
+func (s *Stream) hurryOverdueVideo(p *packet.Packet, now time.Time) {
 	before, late := s.current, s.overdue(p, now)
 	isRetiming := s.catchup != nil && s.catchup.retimes
 	if late == 0 || s.kind != "video" || isRetiming || p.Seq <= before.newest || int32(before.timestamp(p)-s.last) <= 0 {
@@ -59,11 +63,11 @@ func (s *Stream) hurryOverdueVideo(p *Packet, now time.Time) {
 }
 
 // moveForward makes p the first frame of an overlap of d.
-func (b *binding) moveForward(p *Packet, d time.Duration) {
+func (b *binding) moveForward(p *packet.Packet, d time.Duration) {
 	b.overlap = overlap{p.Timestamp, int32(b.timestampAfter(p, d) - p.Timestamp)}
 }
 
 // timestampAfter returns the source's timestamp for d after p.
-func (b *binding) timestampAfter(p *Packet, d time.Duration) uint32 {
+func (b *binding) timestampAfter(p *packet.Packet, d time.Duration) uint32 {
 	return p.Timestamp + uint32(d.Seconds()*float64(b.format.ClockRate))
 }

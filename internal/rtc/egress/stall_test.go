@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // stallingSource writes a frame every 20 ms. The frames of a stall are captured but not written.
@@ -12,7 +14,7 @@ type stallingSource struct {
 	*track
 	stream *Stream
 	frames uint64
-	held   []*Packet
+	held   []*packet.Packet
 }
 
 const stallingInterval = 20 * time.Millisecond
@@ -43,7 +45,7 @@ func TestOverdueVideoIsStampedWithItsArrival(t *testing.T) {
 	for name, resume := range map[string]func(*stallingSource){
 		"the same source continues": (*stallingSource).writeHeld,
 		"the viewer asks for the cache first": func(s *stallingSource) {
-			var cache []*Packet
+			var cache []*packet.Packet
 			for seq := range s.frames - uint64(len(s.held)) {
 				cache = append(cache, s.Packet(base+seq))
 			}
@@ -108,7 +110,7 @@ func TestOverdueAudioIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, v, client := start(t, gcm, defaultStreams())
 		source := &stallingSource{track: newTrack(48000), stream: v.Stream("audio")}
-		source.stream.Bind(source.track, Format{PayloadType: 111, ClockRate: 48000}, nil)
+		source.stream.Bind(source.track, packet.Format{PayloadType: 111, ClockRate: 48000}, nil)
 		source.run(time.Second, false)
 		before := client.takeRTP(audioSSRC)
 		source.run(5*time.Second, true)

@@ -3,46 +3,14 @@ package egress
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
-
-// Source is the incoming track that feeds streams. Its methods may be called from any
-// goroutine, including from inside Bind and Write. They must not block, acquire a lock
-// that is held around those calls, or call back into egress. Its dynamic type must be
-// comparable, such as a pointer.
-type Source interface {
-	// Packet returns a recent packet for retransmission, or nil if it is not available.
-	// It must be byte for byte the packet that was passed to Write, except for MarkerAdded,
-	// because without RTX it is encrypted again under the same index.
-	Packet(seq uint64) *Packet
-	// Clock returns the RTP timestamp that corresponds to now on the gateway's clock,
-	// for sender reports. Tracks of one publication share their mapping, so that
-	// viewers can synchronize audio and video. It returns false until a packet has been
-	// received.
-	Clock(now time.Time) (timestamp uint32, ok bool)
-	// Expected is like Clock but based on arrival times: it returns the timestamp of a
-	// packet that arrives now with minimal delay.
-	Expected(now time.Time) (timestamp uint32, ok bool)
-	// Timeline returns a comparable value that is equal for sources with comparable
-	// clocks, that is, those of one publisher.
-	Timeline() any
-	// RequestKeyframe asks the publisher for a keyframe; requests are merged
-	// and throttled by the source. Audio sources ignore it.
-	RequestKeyframe()
-}
-
-// Format holds the viewer's negotiated parameters for the codec of a stream's source.
-type Format struct {
-	PayloadType    uint8
-	RTXPayloadType uint8 // 0 if not negotiated; NACKs are then answered with identical packets
-	REDPayloadType uint8 // 0 if not negotiated; Packet.Redundant is then omitted
-	ClockRate      uint32
-	NACK           bool // generic NACK was negotiated for the payload type
-}
 
 // binding is one source of a stream, from Bind to Unbind or the next Bind.
 type binding struct {
-	source  Source
-	format  Format
+	source  packet.Source
+	format  packet.Format
 	delays  bool         // the source sets its own playout delay
 	invalid bool         // Forsake has disabled retransmission from this binding
 	open    bool         // the first packet was sent, and the fields below are set
@@ -151,13 +119,13 @@ func newStream(v *Viewer, c StreamConfig) *Stream {
 //
 // The first packet continues the stream's sequence numbers without a gap, and its
 // timestamp advances by the elapsed time.
-func (s *Stream) Bind(src Source, f Format, backlog []*Packet) {
+func (s *Stream) Bind(src packet.Source, f packet.Format, backlog []*packet.Packet) {
 	s.bind(&binding{source: src, format: f}, backlog, len(backlog) == 0)
 }
 
 // Join is like Bind for a keyframe that has just arrived and the packets after it. They
 // are sent without pacing, as if by Write.
-func (s *Stream) Join(src Source, f Format, packets []*Packet) {
+func (s *Stream) Join(src packet.Source, f packet.Format, packets []*packet.Packet) {
 	s.bind(&binding{source: src, format: f}, nil, len(packets) == 0)
 	for _, p := range packets {
 		s.Write(p)
@@ -166,7 +134,7 @@ func (s *Stream) Join(src Source, f Format, packets []*Packet) {
 
 // bind implements Bind, BindKeyframes and Join. If request is set and the stream must wait for a
 // keyframe, it requests one.
-func (s *Stream) bind(b *binding, backlog []*Packet, request bool) {
+func (s *Stream) bind(b *binding, backlog []*packet.Packet, request bool) {
 	now, src := time.Now(), b.source
 	b.times.read(src, now)
 	b.keyframeDue = nextKeyframe(src)
@@ -226,7 +194,7 @@ func (s *Stream) Hold() {
 }
 
 // Unbind stops sending from src; it does nothing when another source is bound.
-func (s *Stream) Unbind(src Source) {
+func (s *Stream) Unbind(src packet.Source) {
 	now := time.Now()
 	var c sourceTimes
 	c.read(src, now)
@@ -265,7 +233,7 @@ func (s *Stream) abandon() {
 
 // forward sends a packet of the current binding for the first time, unless it must be
 // dropped. Viewer.mu must be held and the keys set.
-func (s *Stream) forward(out *batch, p *Packet, now time.Time) {
+func (s *Stream) forward(out *batch, p *packet.Packet, now time.Time) {
 	b := s.current
 	if s.waitKey && (!p.Key || b.open && p.Seq <= b.newest) {
 		return
@@ -306,7 +274,7 @@ func (s *Stream) forward(out *batch, p *Packet, now time.Time) {
 }
 
 // jump maps p to the next outgoing index, without a gap.
-func (s *Stream) jump(p *Packet) {
+func (s *Stream) jump(p *packet.Packet) {
 	s.waitKey = false
 	s.current.newest = p.Seq - 1
 	s.past.begin(s.current, p.Seq, s.next)
@@ -326,7 +294,7 @@ func (s *Stream) skip(now time.Time) {
 
 // advance assigns the next index to p, the newest packet so far, and reserves indexes
 // for the packets missing before it.
-func (s *Stream) advance(p *Packet) {
+func (s *Stream) advance(p *packet.Packet) {
 	b := s.current
 	gap := p.Seq - b.newest
 	// Gaps accumulate while only padding arrives, which is not sent. The receiver must
@@ -340,7 +308,7 @@ func (s *Stream) advance(p *Packet) {
 }
 
 // send encrypts and sends p under index, unless that index has been used.
-func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
+func (s *Stream) send(out *batch, p *packet.Packet, index uint64, now time.Time) {
 	if !s.used.take(index) {
 		return
 	}
@@ -369,13 +337,13 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	s.account(&h, size, now)
 
 	if !s.sent || int32(h.timestamp-s.last) > 0 {
-		s.last, s.lastAt, s.frameStart = h.timestamp, p.arrival(now).Add(b.movedBy(p)), index
+		s.last, s.lastAt, s.frameStart = h.timestamp, arrivalOf(p, now).Add(b.movedBy(p)), index
 		s.lastIDs.record(p, b.shift)
 		s.sentAt, s.skipsUntil = v.age(now), 0
 	}
 	if p.Key { // its parameter sets may have gone ahead
 		s.keyStart = max(s.keyStart, min(s.frameStart, index))
-		s.replays.keyframe, s.replays.damaged = v.age(p.arrival(now)), false
+		s.replays.keyframe, s.replays.damaged = v.age(arrivalOf(p, now)), false
 	}
 	b.lastArrival = max(b.lastArrival, p.Arrived.UnixNano())
 	s.sent = true
@@ -423,7 +391,7 @@ func (s *Stream) account(h *header, size int, now time.Time) {
 
 // header returns the RTP header for a packet of b at index. It is deterministic, so a
 // retransmission has the same header. Only with RTX can the playout delay differ.
-func (s *Stream) header(b *binding, p *Packet, index uint64) header {
+func (s *Stream) header(b *binding, p *packet.Packet, index uint64) header {
 	return header{
 		payloadType: b.format.PayloadType,
 		marker:      p.Marker,
@@ -442,7 +410,7 @@ func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 
 // transmit encrypts a packet into the batch and returns its size. It copies the shared
 // payload first only if the picture IDs change.
-func (s *Stream) transmit(out *batch, h *header, b *binding, p *Packet, blocks []Block, index uint64) (size int) {
+func (s *Stream) transmit(out *batch, h *header, b *binding, p *packet.Packet, blocks []packet.Block, index uint64) (size int) {
 	if len(blocks) > 0 {
 		return s.transmitRED(out, h, b.format, blocks, p.Payload, index)
 	}
@@ -457,8 +425,8 @@ func (s *Stream) transmit(out *batch, h *header, b *binding, p *Packet, blocks [
 	return n
 }
 
-// arrival returns p.Arrived, or now if that is unset.
-func (p *Packet) arrival(now time.Time) time.Time {
+// arrivalOf returns p.Arrived, or now if that is unset.
+func arrivalOf(p *packet.Packet, now time.Time) time.Time {
 	if p.Arrived.IsZero() {
 		return now
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func payloads(packets []*rtp.Packet) string {
@@ -28,11 +30,11 @@ func TestStreamRewrites(t *testing.T) {
 			s.Write(src.key(base+1, 4000, "k1"))
 			p := src.packet(base+2, 4000, "k2")
 			p.Marker = true
-			p.Extensions = []HeaderExtension{
-				{ExtensionOrientation, []byte{2}},
-				{ExtensionAudioLevel, []byte{9}},        // not negotiated for video
-				{ExtensionMID, []byte("theirs")},        // never forwarded
-				{ExtensionColorSpace, make([]byte, 17)}, // too long for one byte
+			p.Extensions = []packet.HeaderExtension{
+				{packet.ExtensionOrientation, []byte{2}},
+				{packet.ExtensionAudioLevel, []byte{9}},        // not negotiated for video
+				{packet.ExtensionMID, []byte("theirs")},        // never forwarded
+				{packet.ExtensionColorSpace, make([]byte, 17)}, // too long for one byte
 			}
 			s.Write(p)
 			s.Write(src.packet(base+5, 7000, "d")) // over the wrap, two missing
@@ -158,7 +160,7 @@ func TestStreamRebind(t *testing.T) {
 	p.Arrived = at.Add(40 * time.Millisecond)
 	s.Write(p)
 
-	s.Bind(second, Format{PayloadType: 100, ClockRate: 48000}, nil)
+	s.Bind(second, packet.Format{PayloadType: 100, ClockRate: 48000}, nil)
 	s.Write(first.packet(base+2, 5_006_000, "old")) // no keyframe of the new one
 	p = second.key(1<<16+7, 99, "b1")
 	p.Arrived = at.Add(540 * time.Millisecond)

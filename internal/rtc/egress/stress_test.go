@@ -21,6 +21,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -262,15 +263,15 @@ func (w *fakeNetwork) close() { w.closed.Store(true) }
 type stressTrack struct {
 	kind             string
 	keyframeRequests atomic.Int64
-	ring             [1024]atomic.Pointer[Packet]
+	ring             [1024]atomic.Pointer[packet.Packet]
 
 	mu      sync.Mutex // guards the fields below
 	seq     uint64
-	group   []*Packet // from the last keyframe on
+	group   []*packet.Packet // from the last keyframe on
 	targets map[*Stream]bool
 }
 
-func (t *stressTrack) Packet(seq uint64) *Packet {
+func (t *stressTrack) Packet(seq uint64) *packet.Packet {
 	if p := t.ring[seq%uint64(len(t.ring))].Load(); p != nil && p.Seq == seq {
 		return p
 	}
@@ -296,7 +297,7 @@ func (t *stressTrack) write() {
 		t.seq++
 	}
 	now := time.Now()
-	p := &Packet{
+	p := &packet.Packet{
 		Seq: t.seq, Timestamp: uint32(now.UnixMilli() * 90), Marker: t.seq%5 == 0, Arrived: now,
 		Payload: fmt.Appendf(nil, "packet %d of %p %s", t.seq, t, bytes.Repeat([]byte{'x'}, mrand.N(900))),
 	}
@@ -310,10 +311,10 @@ func (t *stressTrack) write() {
 	}
 }
 
-func (t *stressTrack) attach(s *Stream, f Format, backlog bool) {
+func (t *stressTrack) attach(s *Stream, f packet.Format, backlog bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var group []*Packet
+	var group []*packet.Packet
 	if backlog && len(t.group) > 0 && t.group[0].Key {
 		group = slices.Clip(t.group)
 	}

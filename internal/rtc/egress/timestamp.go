@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // maxClockSkew is how far two sources' clocks may disagree with their packets' arrival
@@ -24,7 +25,7 @@ type clockSample struct {
 }
 
 // read samples the source's clock. No Viewer.mu may be held.
-func (c *clockSample) read(src Source, now time.Time) {
+func (c *clockSample) read(src packet.Source, now time.Time) {
 	c.timestamp, c.ok = src.Clock(now)
 	c.at = now
 }
@@ -36,7 +37,7 @@ type sourceTimes struct {
 }
 
 // read samples the source's clocks. No Viewer.mu may be held.
-func (t *sourceTimes) read(src Source, now time.Time) {
+func (t *sourceTimes) read(src packet.Source, now time.Time) {
 	t.clock.read(src, now)
 	t.expected.timestamp, t.expected.ok = src.Expected(now)
 	t.expected.at, t.timeline = now, src.Timeline()
@@ -77,13 +78,13 @@ func (b *binding) mapping() timeMapping { return timeMapping{b.times, 0, b.forma
 // that moves between sessions can match their frames. This satisfies RFC 3550 section
 // 5.1, because the publisher's initial timestamp is random. RetimeStart makes an exception
 // for the backlog.
-func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
+func (s *Stream) openBinding(out *batch, p *packet.Packet, now time.Time) {
 	b := s.current
 	b.open, b.first = true, p.Seq
 	s.repeatAtCodecChange(b)
 	s.jump(p)
 	if s.sent {
-		elapsed := p.arrival(now).Sub(s.lastAt)
+		elapsed := arrivalOf(p, now).Sub(s.lastAt)
 		captured, ok := b.mapping().since(p.Timestamp, s.lastMapping, s.last)
 		if ok = ok && (captured-elapsed).Abs() < maxClockSkew; ok {
 			elapsed = captured
@@ -133,14 +134,14 @@ const (
 // A player schedules frames by their timestamps, so any shift against the capture times
 // breaks lip sync. But timestamps must increase, and the source's keyframe may be older than
 // the last frame sent. Only the frames up to that one are then moved.
-func (b *binding) continueTimeline(p *Packet, last uint32, elapsed time.Duration) {
+func (b *binding) continueTimeline(p *packet.Packet, last uint32, elapsed time.Duration) {
 	ticks := int64(math.Round(elapsed.Seconds() * float64(b.format.ClockRate)))
 	b.offset = last + uint32(ticks) - p.Timestamp
 	b.overlap = overlap{p.Timestamp, int32(max(0, 1-ticks))}
 }
 
 // timestamp returns the outgoing timestamp of a packet.
-func (b *binding) timestamp(p *Packet) uint32 {
+func (b *binding) timestamp(p *packet.Packet) uint32 {
 	if b.isRetimed(p) {
 		return b.offset + b.retimed.timestamp(p.Timestamp)
 	}
@@ -154,7 +155,7 @@ func (b *binding) timestamp(p *Packet) uint32 {
 }
 
 // movedBy returns how far the overlap or the retiming moves a packet forward.
-func (b *binding) movedBy(p *Packet) time.Duration {
+func (b *binding) movedBy(p *packet.Packet) time.Duration {
 	ticks := b.timestamp(p) - b.offset - p.Timestamp
 	if ticks == 0 {
 		return 0

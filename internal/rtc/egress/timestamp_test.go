@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // The keyframe that a catch-up skips to directly follows the last frame sent, even
@@ -18,7 +20,7 @@ func TestTimestampSkipAfterLayerSwitch(t *testing.T) {
 		s.Write(low.key(1<<16, 0, "low"))
 		time.Sleep(900 * time.Millisecond)
 		s.Unbind(low)
-		var backlog []*Packet
+		var backlog []*packet.Packet
 		for n := range uint64(54) { // two packets a frame
 			p := high.packet(1<<17+n, uint32(n/2)*3000, strings.Repeat("h", 1100))
 			p.Marker = n%2 == 1
@@ -151,7 +153,7 @@ func TestTimestampsAcrossManySwitches(t *testing.T) {
 					if i > 0 {
 						s.Unbind(sources[(i+1)%2])
 					}
-					s.Join(src, videoFormat, []*Packet{src.key(base+i, stamp, "k")})
+					s.Join(src, videoFormat, []*packet.Packet{src.key(base+i, stamp, "k")})
 				}
 				got := client.takeRTP(videoSSRC)
 				if len(got) != changes {
@@ -186,7 +188,7 @@ func TestTimestampsFollowCaptureTimes(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			s.Write(low.key(1<<16+1, 60*3000, "low"))
 			s.Unbind(low)
-			var cached []*Packet
+			var cached []*packet.Packet
 			for n := range uint64(30) { // frames 31 to 60
 				p := high.packet(1<<17+n, uint32(31+n)*3000, strings.Repeat("h", 1100))
 				p.Key, p.Marker = n == 0, true
@@ -260,9 +262,9 @@ func TestTimestampsAfterPublisherMoves(t *testing.T) {
 // within maxOverlapPackets.
 func TestOverlapDoesNotReturnAfterHours(t *testing.T) {
 	b := &binding{format: videoFormat, first: base}
-	b.continueTimeline(&Packet{Seq: base, Timestamp: 1000}, 5000, -100*time.Millisecond)
+	b.continueTimeline(&packet.Packet{Seq: base, Timestamp: 1000}, 5000, -100*time.Millisecond)
 	for hours := range uint32(13) {
-		p := &Packet{Seq: base + 3600*uint64(hours+1), Timestamp: 1000 + (hours+1)*3600*90000}
+		p := &packet.Packet{Seq: base + 3600*uint64(hours+1), Timestamp: 1000 + (hours+1)*3600*90000}
 		if got, want := b.timestamp(p), p.Timestamp+b.offset; got != want {
 			t.Errorf("after %d h: got the timestamp %d, want %d", hours+1, got, want)
 		}
@@ -277,7 +279,7 @@ func TestTimestampsAfterSwitchDuringOverlap(t *testing.T) {
 		low, high := newTrack(90000), newTrack(90000)
 		s.Bind(low, videoFormat, nil)
 		s.Write(low.key(1<<16, 0, "low"))
-		var cached []*Packet
+		var cached []*packet.Packet
 		for n := range uint64(60) {
 			time.Sleep(time.Second / 30)
 			p := high.packet(1<<17+n, uint32(1+n)*3000, strings.Repeat("h", 1100))

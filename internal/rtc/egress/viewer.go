@@ -9,6 +9,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Keys holds the SRTP master keys of one viewer, from the DTLS exporter (RFC 5764
@@ -24,8 +25,8 @@ type StreamConfig struct {
 	Kind       string // "audio" or "video"
 	MID        string
 	SSRC       uint32
-	RTXSSRC    uint32                  // 0 if RTX was not negotiated
-	Extensions map[ExtensionKind]uint8 // negotiated ids
+	RTXSSRC    uint32                         // 0 if RTX was not negotiated
+	Extensions map[packet.ExtensionKind]uint8 // negotiated ids
 	// MixedExtensions allows one-byte and two-byte header extensions in the same stream.
 	MixedExtensions bool
 	// FECSSRC and FECPayloadType describe the repair stream of FlexFEC-03. FECSSRC is 0 if that was
@@ -109,7 +110,7 @@ func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
 	for _, s := range v.streams { // drop packets written before Start, unless they follow a backlog
 		s.flushQueue(out, time.Now())
 	}
-	var waiting []Source
+	var waiting []packet.Source
 	err = func() error {
 		switch {
 		case v.stopped:

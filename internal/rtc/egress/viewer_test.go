@@ -18,6 +18,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -55,7 +56,7 @@ func TestViewerLifecycle(t *testing.T) {
 	}
 	v.Stop()
 	s.Write(src.packet(base+2, 1920, "3"))
-	s.Bind(src, audioFormat, []*Packet{src.packet(base+3, 0, "4")})
+	s.Bind(src, audioFormat, []*packet.Packet{src.packet(base+3, 0, "4")})
 	s.Write(src.packet(base+4, 0, "5"))
 	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams after Stop", len(got))
@@ -293,7 +294,7 @@ func TestPlaneOnLoopback(t *testing.T) {
 		t.Fatal(err)
 	}
 	src := newTrack(90000)
-	v.Stream("video").Bind(src, videoFormat, []*Packet{src.key(base, 0, "k"), src.packet(base+1, 0, "d")})
+	v.Stream("video").Bind(src, videoFormat, []*packet.Packet{src.key(base, 0, "k"), src.packet(base+1, 0, "d")})
 	if err := peer.SetReadDeadline(time.Now().Add(testwait.HangGuard)); err != nil {
 		t.Fatal(err)
 	}
@@ -330,7 +331,7 @@ func newPacketSender(t testing.TB, profile srtp.ProtectionProfile) (next func())
 	s := v.Stream("video")
 	src := newTrack(90000)
 	p := src.key(base, 0, strings.Repeat("v", 1200))
-	p.Extensions = []HeaderExtension{{ExtensionOrientation, []byte{1}}}
+	p.Extensions = []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}}
 	s.Bind(src, videoFormat, nil)
 	s.Write(p)
 	return func() { // reuse the packet, which no other viewer shares
@@ -369,14 +370,14 @@ func BenchmarkWrite(b *testing.B) {
 func TestViewerMemory(t *testing.T) {
 	// There are so many viewers that a thread which the runtime starts meanwhile hardly counts.
 	const viewers, limit = 3000, 6 << 10
-	opusFormat := Format{PayloadType: 111, ClockRate: 48000} // browsers offer no NACK for Opus
+	opusFormat := packet.Format{PayloadType: 111, ClockRate: 48000} // browsers offer no NACK for Opus
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
 			client := newFakeClient(t, tc.profile)
 			plane := NewPlane(discard, discardSocket{})
 			defer plane.Close()
 			audio, video := newTrack(48000), newTrack(90000)
-			backlog := []*Packet{video.key(base, 0, "k"), video.packet(base+1, 0, "d")}
+			backlog := []*packet.Packet{video.key(base, 0, "k"), video.packet(base+1, 0, "d")}
 			live := video.packet(base+2, 3000, "e")
 			audioSample := audio.packet(base, 0, "s")
 			report := client.encrypt(&rtcp.ReceiverReport{SSRC: 1})

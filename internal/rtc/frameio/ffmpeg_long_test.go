@@ -13,7 +13,7 @@ import (
 	"github.com/pion/rtp"
 
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -31,7 +31,7 @@ type queueSink struct {
 
 func (s *queueSink) Packet(p *rtp.Packet) {
 	s.seq++
-	s.queue.Write(&egress.Packet{Seq: 1<<16 + s.seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: time.Now()})
+	s.queue.Write(&packet.Packet{Seq: 1<<16 + s.seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: time.Now()})
 }
 
 func (*queueSink) Report(uint64, uint32) {}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -30,17 +30,17 @@ type packetQueue struct {
 	normalLag time.Duration // does not count as being behind
 
 	mu      sync.Mutex       // guards the fields below
-	packets []*egress.Packet // nil marks a discontinuity
+	packets []*packet.Packet // nil marks a discontinuity
 	head    int              // index of the oldest element
 	size    int
-	last    *egress.Packet // the newest element, even if it was taken
+	last    *packet.Packet // the newest element, even if it was taken
 	dropped time.Duration  // see Reader.TakeDropped
 }
 
 var _ sfu.Output = (*packetQueue)(nil)
 
 // Bind implements sfu.Output.
-func (q *packetQueue) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (q *packetQueue) Bind(_ packet.Source, _ packet.Format, backlog []*packet.Packet) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.push(nil)
@@ -50,12 +50,12 @@ func (q *packetQueue) Bind(_ egress.Source, _ egress.Format, backlog []*egress.P
 }
 
 // Join implements sfu.Output.
-func (q *packetQueue) Join(src egress.Source, f egress.Format, packets []*egress.Packet) {
+func (q *packetQueue) Join(src packet.Source, f packet.Format, packets []*packet.Packet) {
 	q.Bind(src, f, packets)
 }
 
 // Write implements sfu.Output.
-func (q *packetQueue) Write(p *egress.Packet) {
+func (q *packetQueue) Write(p *packet.Packet) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.push(p)
@@ -69,9 +69,9 @@ func (q *packetQueue) Hold() {
 }
 
 // Unbind implements sfu.Output. It is only called at the Reader's request.
-func (*packetQueue) Unbind(egress.Source) {}
+func (*packetQueue) Unbind(packet.Source) {}
 
-func weight(p *egress.Packet) int {
+func weight(p *packet.Packet) int {
 	if p == nil {
 		return packetOverhead
 	}
@@ -80,7 +80,7 @@ func weight(p *egress.Packet) int {
 
 // push adds a packet or a discontinuity. A full queue drops what it holds, because a
 // reader that is so far behind needs the newest packets. q.mu must be held.
-func (q *packetQueue) push(p *egress.Packet) {
+func (q *packetQueue) push(p *packet.Packet) {
 	if q.size+weight(p) > q.limit || q.mustDrop() {
 		q.drop()
 	}
@@ -138,7 +138,7 @@ func (q *packetQueue) shrink() {
 
 // isInsideFrame reports whether p follows last and ends no frame, while the reader is still
 // polling because of last. Such a packet need not wake the reader.
-func isInsideFrame(p, last *egress.Packet) bool {
+func isInsideFrame(p, last *packet.Packet) bool {
 	return p != nil && last != nil && !p.Marker && (p.Timestamp == last.Timestamp || last.Marker) && p.Seq == last.Seq+1 &&
 		p.Arrived.Sub(last.Arrived) < videoHold/pollsPerHold
 }
@@ -151,7 +151,7 @@ func (q *packetQueue) reset() {
 }
 
 // pop removes the oldest element. ok is false if the queue is empty.
-func (q *packetQueue) pop() (p *egress.Packet, ok bool) {
+func (q *packetQueue) pop() (p *packet.Packet, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.head == len(q.packets) {

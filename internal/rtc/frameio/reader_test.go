@@ -14,7 +14,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -56,16 +56,16 @@ func newSender(t *testing.T) *sender {
 	return s
 }
 
-func (s *sender) packets(data []byte, firstMarker, lastMarker bool) []*egress.Packet {
+func (s *sender) packets(data []byte, firstMarker, lastMarker bool) []*packet.Packet {
 	s.seq, s.stamp = s.seq+2, s.stamp+3000
-	return []*egress.Packet{
+	return []*packet.Packet{
 		{Seq: s.seq - 1, Timestamp: s.stamp, Marker: firstMarker, Key: data[0] == 0, Payload: append([]byte{0x10}, data...)},
 		{Seq: s.seq, Timestamp: s.stamp, Marker: lastMarker, Payload: []byte{0, 0xee}},
 	}
 }
 
 // deliver writes packets one at a time and returns the frames that became ready.
-func (s *sender) deliver(packets ...*egress.Packet) (ready []Frame) {
+func (s *sender) deliver(packets ...*packet.Packet) (ready []Frame) {
 	for _, p := range packets {
 		p.Arrived = time.Now()
 		s.queue.Write(p)
@@ -84,7 +84,7 @@ func (s *sender) ready() (all []Frame) {
 func (s *sender) send(data []byte) []Frame { return s.deliver(s.packets(data, false, true)...) }
 
 // enqueue writes packets without reading.
-func (s *sender) enqueue(packets ...*egress.Packet) {
+func (s *sender) enqueue(packets ...*packet.Packet) {
 	for _, p := range packets {
 		p.Arrived = time.Now()
 		s.queue.Write(p)
@@ -110,7 +110,7 @@ func TestReaderHoldsNoFrameBack(t *testing.T) {
 			}
 		}
 		s.queue.Hold()
-		s.queue.Bind(nil, egress.Format{}, nil)
+		s.queue.Bind(nil, packet.Format{}, nil)
 		if got := s.send(vp8Key); len(got) != 1 || !got[0].Gap {
 			t.Errorf("after a mute: got %+v, want the keyframe at its last packet", got)
 		}
@@ -135,7 +135,7 @@ func TestReaderWakesOnlyWhenAFrameMayEnd(t *testing.T) {
 		} {
 			time.Sleep(c.pause)
 			s.seq += c.step
-			s.enqueue(&egress.Packet{Seq: s.seq, Timestamp: s.stamp + 3000, Marker: c.marker, Payload: []byte{0, byte(i)}})
+			s.enqueue(&packet.Packet{Seq: s.seq, Timestamp: s.stamp + 3000, Marker: c.marker, Payload: []byte{0, byte(i)}})
 			woken := len(s.queue.ready) > 0
 			if woken {
 				<-s.queue.ready
@@ -188,7 +188,7 @@ func TestReaderStopsTrustingMarkers(t *testing.T) {
 func TestReaderResumesAtKeyframe(t *testing.T) {
 	for name, interrupt := range map[string]func(*sender){
 		"loss": func(s *sender) { s.deliver(s.packets(vp8Delta, false, true)[1]); time.Sleep(videoHold) },
-		"mute": func(s *sender) { s.queue.Hold(); s.queue.Bind(nil, egress.Format{}, nil) },
+		"mute": func(s *sender) { s.queue.Hold(); s.queue.Bind(nil, packet.Format{}, nil) },
 		"skip": func(s *sender) { s.enqueue(s.packets(vp8Key, false, true)...); s.Skip() },
 		"overflow": func(s *sender) {
 			s.queue.limit = 10 * packetOverhead

@@ -17,7 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -91,7 +91,7 @@ func (s *Source) TrackConfig() sfu.TrackConfig {
 	if !s.payloader.isAudio() {
 		cfg.Kind = "video"
 		cfg.Codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
-		cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation, ColorID: egress.ExtensionColorSpace}
+		cfg.Extensions = map[uint8]packet.ExtensionKind{orientationID: packet.ExtensionOrientation, ColorID: packet.ExtensionColorSpace}
 	}
 	return cfg
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/reach"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // AnswerConfig holds the gateway's own parameters for an answer.
@@ -34,7 +34,7 @@ type ViewerSection struct {
 	Kind, MID     string
 	SSRC, RTXSSRC uint32  // RTXSSRC is 0 without RTX
 	Codecs        []Codec // with the viewer's payload types, most preferred first
-	Extensions    map[egress.ExtensionKind]uint8
+	Extensions    map[packet.ExtensionKind]uint8
 
 	MixedExtensions bool // see attributeMixed
 
@@ -196,7 +196,7 @@ func (a *answerSection) viewerSection(s *Section) ViewerSection {
 		Kind: strings.Clone(a.kind), MID: strings.Clone(s.MID), SSRC: a.ssrc, RTXSSRC: a.repairSSRC(),
 		FECSSRC: a.fec.ssrc, FECPayloadType: a.fec.payloadType, MixedExtensions: s.mixed,
 		Codecs:     make([]Codec, len(a.codecs)),
-		Extensions: make(map[egress.ExtensionKind]uint8, len(a.extensions)),
+		Extensions: make(map[packet.ExtensionKind]uint8, len(a.extensions)),
 	}
 	for i, c := range a.codecs {
 		c.SDPFmtpLine = strings.Clone(c.SDPFmtpLine)
@@ -207,7 +207,7 @@ func (a *answerSection) viewerSection(s *Section) ViewerSection {
 	}
 	for _, e := range a.extensions {
 		// A one-byte header extension holds at most 16 bytes.
-		if e.Kind != egress.ExtensionMID || s.MID != "" && len(s.MID) <= 16 {
+		if e.Kind != packet.ExtensionMID || s.MID != "" && len(s.MID) <= 16 {
 			out.Extensions[e.Kind] = e.ID
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/pion/sdp/v3"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
@@ -244,7 +244,7 @@ func TestAnswerExtensions(t *testing.T) {
 	if !strings.Contains(answer, "a=extmap:6/sendonly http://www.webrtc.org/experiments/rtp-hdrext/playout-delay\r\n") {
 		t.Errorf("no playout-delay:\n%s", section(t, answer, "1"))
 	}
-	want := map[egress.ExtensionKind]uint8{egress.ExtensionMID: 3, egress.ExtensionTransportCC: 7, egress.ExtensionPlayoutDelay: 6}
+	want := map[packet.ExtensionKind]uint8{packet.ExtensionMID: 3, packet.ExtensionTransportCC: 7, packet.ExtensionPlayoutDelay: 6}
 	for kind, id := range want {
 		if sections[1].Extensions[kind] != id {
 			t.Errorf("extension %d has the id %d, want %d", kind, sections[1].Extensions[kind], id)
@@ -270,7 +270,7 @@ func TestAnswerTwoByteExtensions(t *testing.T) {
 	for _, mixed := range []string{"", "a=extmap-allow-mixed\r\n"} {
 		offer := strings.NewReplacer("a=mid:1\r\n", "a=mid:1\r\n"+color, "t=0 0\r\n", "t=0 0\r\n"+mixed).Replace(string(testdata(t, "fixtures/o_whep.sdp")))
 		answer, sections, _ := answerViewer(t, offer)
-		if sections[1].Extensions[egress.ExtensionColorSpace] != 255 || !strings.Contains(answer, color) {
+		if sections[1].Extensions[packet.ExtensionColorSpace] != 255 || !strings.Contains(answer, color) {
 			t.Errorf("got %v, want the color with ID 255:\n%s", sections[1].Extensions, answer)
 		}
 		if want := mixed != ""; sections[1].MixedExtensions != want || strings.Contains(answer, "extmap-allow-mixed") != want {
@@ -286,7 +286,7 @@ func TestAnswerLongMID(t *testing.T) {
 	offer := strings.NewReplacer("a=mid:1\r\n", "a=mid:"+long+"\r\na=extmap:3 urn:ietf:params:rtp-hdrext:sdes:mid\r\n", "BUNDLE 0 1", "BUNDLE 0 "+long).
 		Replace(string(testdata(t, "fixtures/o_whep.sdp")))
 	_, sections, _ := answerViewer(t, offer)
-	if id, ok := sections[1].Extensions[egress.ExtensionMID]; ok {
+	if id, ok := sections[1].Extensions[packet.ExtensionMID]; ok {
 		t.Errorf("got mid extension ID %d, want none", id)
 	}
 }

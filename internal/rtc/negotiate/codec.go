@@ -9,7 +9,7 @@ import (
 	"github.com/pion/sdp/v3"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Codec is one primary payload type of an offer with its retransmission type.
@@ -385,7 +385,7 @@ func h264Profile(p parameters) h264Class {
 // Format returns the viewer's payload types for codec c, and false if the viewer did
 // not offer it. H264 is matched by packetization mode and profile, VP9 and AV1 by
 // profile.
-func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (packet.Format, bool) {
 	var best Codec
 	top := 0
 	for _, offered := range s.Codecs {
@@ -394,9 +394,9 @@ func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (egress.Format, bool)
 		}
 	}
 	if top == 0 {
-		return egress.Format{}, false
+		return packet.Format{}, false
 	}
-	return egress.Format{
+	return packet.Format{
 		PayloadType:    best.PayloadType,
 		RTXPayloadType: best.RTXPayloadType,
 		REDPayloadType: best.red.payloadType,

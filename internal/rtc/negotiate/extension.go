@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/sdp/v3"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 // unsupported extensions, which are never negotiated. The dependency descriptor is one: its
 // frame numbers restart with each publisher, and libwebrtc leaves the layers out of VP8's
 // payload descriptor when it can send it.
-func extensionKind(uri string) (egress.ExtensionKind, bool) {
+func extensionKind(uri string) (packet.ExtensionKind, bool) {
 	switch uri {
 	case uriRID:
 		return ExtensionRID, true
@@ -32,19 +32,19 @@ func extensionKind(uri string) (egress.ExtensionKind, bool) {
 	case "http://www.webrtc.org/experiments/rtp-hdrext/abs-send-time":
 		return ExtensionSendTime, true
 	case uriMID:
-		return egress.ExtensionMID, true
+		return packet.ExtensionMID, true
 	case uriTransportCC:
-		return egress.ExtensionTransportCC, true
+		return packet.ExtensionTransportCC, true
 	case "urn:ietf:params:rtp-hdrext:ssrc-audio-level":
-		return egress.ExtensionAudioLevel, true
+		return packet.ExtensionAudioLevel, true
 	case "urn:3gpp:video-orientation":
-		return egress.ExtensionOrientation, true
+		return packet.ExtensionOrientation, true
 	case "http://www.webrtc.org/experiments/rtp-hdrext/abs-capture-time":
-		return egress.ExtensionAbsCaptureTime, true
+		return packet.ExtensionAbsCaptureTime, true
 	case "http://www.webrtc.org/experiments/rtp-hdrext/playout-delay":
-		return egress.ExtensionPlayoutDelay, true
+		return packet.ExtensionPlayoutDelay, true
 	case uriColorSpace:
-		return egress.ExtensionColorSpace, true
+		return packet.ExtensionColorSpace, true
 	}
 	return 0, false
 }
@@ -54,7 +54,7 @@ type Extension struct {
 	ID        uint8
 	direction string
 	uri       string
-	Kind      egress.ExtensionKind
+	Kind      packet.ExtensionKind
 }
 
 // parseExtensions parses the extmap lines of a section and of the session level, which

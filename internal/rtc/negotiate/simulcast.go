@@ -6,7 +6,7 @@ import (
 
 	"github.com/pion/sdp/v3"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 // Header extensions that only publishers use; the first two identify layers (RFC 8852).
 // They are never forwarded to viewers, so package egress does not define them.
 const (
-	ExtensionRID egress.ExtensionKind = 128 + iota
+	ExtensionRID packet.ExtensionKind = 128 + iota
 	ExtensionRepairedRID
 	// ExtensionSendTime is abs-send-time, which is accepted only for estimates sent as REMB.
 	ExtensionSendTime

@@ -16,6 +16,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -171,7 +172,7 @@ type source struct {
 	requests atomic.Int64 // keyframe requests
 }
 
-func (*source) Packet(uint64) *egress.Packet      { return nil }
+func (*source) Packet(uint64) *packet.Packet      { return nil }
 func (*source) Clock(time.Time) (uint32, bool)    { return 0, false }
 func (*source) Expected(time.Time) (uint32, bool) { return 0, false }
 func (*source) Timeline() any                     { return nil }
@@ -195,7 +196,7 @@ func (w *testViewer) bind(v *egress.Viewer) {
 // send writes one keyframe of one packet.
 func (w *testViewer) send(v *egress.Viewer, payload string) {
 	w.source.seq++
-	v.Stream("video").Write(&egress.Packet{
+	v.Stream("video").Write(&packet.Packet{
 		Seq: 1<<16 + w.source.seq, Timestamp: uint32(w.source.seq) * 3000, Marker: true, Key: true,
 		Payload: []byte("\x10\x00" + payload), Arrived: time.Now(),
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -43,7 +44,7 @@ func (w *watcher) packet(b []byte) {
 
 func (w *watcher) send() {
 	w.source.seq++
-	w.viewer.Stream("video").Write(&egress.Packet{
+	w.viewer.Stream("video").Write(&packet.Packet{
 		Seq: 1<<16 + w.source.seq, Timestamp: uint32(w.source.seq) * 3000, Key: true, Marker: true, Payload: []byte("\x10\x00x"), Arrived: time.Now(),
 	})
 }

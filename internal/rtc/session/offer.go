@@ -5,7 +5,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
@@ -70,7 +70,7 @@ type ViewerSection struct {
 	Kind, MID     string
 	SSRC, RTXSSRC uint32  // RTXSSRC is 0 without RTX
 	Codecs        []Codec // with the viewer's payload types, most preferred first
-	Extensions    map[egress.ExtensionKind]uint8
+	Extensions    map[packet.ExtensionKind]uint8
 }
 
 // IngestPlan describes how to configure a publisher's PeerConnection.
@@ -158,7 +158,7 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 // Format returns the viewer's payload types for codec c, and false if the viewer did
 // not offer it. H264 is matched by packetization mode and profile, VP9 and AV1 by
 // profile.
-func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (packet.Format, bool) {
 	// The SFU may ask repeatedly while it switches publishers, so convert on the stack.
 	codecs := make([]negotiate.Codec, 0, 32)
 	for _, offered := range s.Codecs {

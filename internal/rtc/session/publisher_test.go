@@ -13,7 +13,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -118,7 +118,7 @@ func TestPublisherTrackDescription(t *testing.T) {
 	}
 	found := false
 	for id, kind := range in.Extensions {
-		found = found || kind == egress.ExtensionTransportCC && id > 0
+		found = found || kind == packet.ExtensionTransportCC && id > 0
 	}
 	if !found {
 		t.Errorf("no transport-wide sequence number among %v", in.Extensions)

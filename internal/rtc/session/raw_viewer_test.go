@@ -21,6 +21,7 @@ import (
 	"github.com/pion/srtp/v3"
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -349,7 +350,7 @@ func (r *rawViewer) awaitMedia(v *egress.Viewer, src *source) {
 	here := r.sock.LocalAddr().(*net.UDPAddr).AddrPort()
 	testwait.Eventually(r.t, "media at "+here.String(), func() bool {
 		src.seq++
-		v.Stream("video").Write(&egress.Packet{
+		v.Stream("video").Write(&packet.Packet{
 			Seq: 1<<16 + src.seq, Timestamp: uint32(src.seq) * 3000, Key: true, Payload: []byte("\x10\x00x"), Arrived: time.Now(),
 		})
 		for {
@@ -442,5 +443,5 @@ func bindRaw(t *testing.T, v *egress.Viewer, src *source) {
 	if s == nil {
 		t.Fatal("no video stream")
 	}
-	s.Bind(src, egress.Format{PayloadType: 96, ClockRate: 90000, NACK: true}, nil)
+	s.Bind(src, packet.Format{PayloadType: 96, ClockRate: 90000, NACK: true}, nil)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // extendedDatagram returns an RTP packet with one-byte header extensions.
@@ -39,8 +39,8 @@ func newFeed(t testing.TB, mimeType string, viewers int, packets [][]byte) *feed
 	cfg := TrackConfig{
 		Kind:  "video",
 		Codec: webrtc.RTPCodecCapability{MimeType: mimeType, ClockRate: 90000, RTCPFeedback: feedbackAll},
-		Extensions: map[uint8]egress.ExtensionKind{
-			3: egress.ExtensionAudioLevel, 5: egress.ExtensionOrientation, 7: egress.ExtensionTransportCC,
+		Extensions: map[uint8]packet.ExtensionKind{
+			3: packet.ExtensionAudioLevel, 5: packet.ExtensionOrientation, 7: packet.ExtensionTransportCC,
 		},
 	}
 	if bitstream.CodecOf(mimeType) == bitstream.Other {
@@ -51,7 +51,7 @@ func newFeed(t testing.TB, mimeType string, viewers int, packets [][]byte) *feed
 		t.Fatal(err)
 	}
 	for range viewers {
-		track.attach(&discard{}, egress.Format{}, nil, false)
+		track.attach(&discard{}, packet.Format{}, nil, false)
 	}
 	return &feed{track: track, packets: packets, now: time.Now()}
 }
@@ -141,7 +141,7 @@ func TestRestrictedPacketsDoNotAllocate(t *testing.T) {
 	for _, mimeType := range []string{"video/VP8", "video/VP9"} {
 		f := newFeed(t, mimeType, 0, samplePackets(t, mimeType))
 		for range 100 {
-			f.track.restrict(f.track.attach(&discard{}, egress.Format{}, nil, false), layerLimits{spatial: 1, temporal: 1})
+			f.track.restrict(f.track.attach(&discard{}, packet.Format{}, nil, false), layerLimits{spatial: 1, temporal: 1})
 		}
 		if got := f.allocsPerPacket(); got > 0.2 {
 			t.Errorf("%s: %.2f allocations for each packet, want at most 0.2", mimeType, got)
@@ -157,7 +157,7 @@ func TestStepsDoNotAllocate(t *testing.T) {
 		t.Fatal("parseRTP failed")
 	}
 	f := newFeed(t, "video/VP8", 100, nil)
-	track, now, p := f.track, time.Now(), &egress.Packet{Seq: 1 << 16, Payload: h.payload}
+	track, now, p := f.track, time.Now(), &packet.Packet{Seq: 1 << 16, Payload: h.payload}
 	track.cache.start(p)
 	for name, step := range map[string]func(){
 		"parse":      func() { _, _ = parseRTP(b) },
@@ -206,7 +206,7 @@ func TestSlab(t *testing.T) {
 			}
 		}
 	}
-	seen := map[*egress.Packet]bool{}
+	seen := map[*packet.Packet]bool{}
 	for range 3 * slabPackets {
 		p := s.packet()
 		if seen[p] {
@@ -214,7 +214,7 @@ func TestSlab(t *testing.T) {
 		}
 		seen[p] = true
 	}
-	from := []egress.HeaderExtension{{Kind: 1}, {Kind: 2}, {Kind: 3}}
+	from := []packet.HeaderExtension{{Kind: 1}, {Kind: 2}, {Kind: 3}}
 	first := s.elements(from)
 	for range slabPackets {
 		if e := s.elements(from[1:]); cap(e) != 2 || e[0].Kind != 2 || e[1].Kind != 3 {

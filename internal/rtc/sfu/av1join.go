@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Without a dependency descriptor, libwebrtc ends a frame wherever two AV1 packets meet between
@@ -67,12 +67,12 @@ func (t *Track) fill(last, e *joint) {
 	}
 }
 
-func isSameExtension(a, b egress.HeaderExtension) bool {
+func isSameExtension(a, b packet.HeaderExtension) bool {
 	return a.Kind == b.Kind && bytes.Equal(a.Value, b.Value)
 }
 
 // replacePayload copies payload to p, which has not been forwarded.
-func (t *Track) replacePayload(p *egress.Packet, payload []byte) {
+func (t *Track) replacePayload(p *packet.Packet, payload []byte) {
 	if len(payload) > cap(p.Payload) {
 		p.Payload = t.slab.bytes(len(payload))
 	}

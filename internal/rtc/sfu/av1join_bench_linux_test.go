@@ -12,6 +12,7 @@ import (
 	"github.com/pion/srtp/v3"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
@@ -44,7 +45,7 @@ func newAV1Room(b *testing.B, viewers int, picture [][]byte) *av1Room {
 		if err := v.Start(keys, conn.LocalAddr().(*net.UDPAddr).AddrPort()); err != nil {
 			b.Fatal(err)
 		}
-		track.attach(v.Stream("video"), egress.Format{PayloadType: 96, ClockRate: 90000}, nil, false)
+		track.attach(v.Stream("video"), packet.Format{PayloadType: 96, ClockRate: 90000}, nil, false)
 	}
 	r := &av1Room{stream: &stream{Track: track}, picture: picture}
 	s := av1Syntax()

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const av1Z, av1Y, av1N = 0x80, 0x40, 0x08
@@ -58,10 +58,10 @@ type assembled struct {
 }
 
 // assembleLikeLibwebrtc makes a frame of each run of packets that begins and ends between OBUs.
-func assembleLikeLibwebrtc(t *testing.T, packets []*egress.Packet) (frames []assembled) {
+func assembleLikeLibwebrtc(t *testing.T, packets []*packet.Packet) (frames []assembled) {
 	t.Helper()
 	continues := false
-	for _, p := range slices.SortedFunc(slices.Values(packets), func(a, b *egress.Packet) int { return cmp.Compare(a.Seq, b.Seq) }) {
+	for _, p := range slices.SortedFunc(slices.Values(packets), func(a, b *packet.Packet) int { return cmp.Compare(a.Seq, b.Seq) }) {
 		if len(p.Payload) == 0 {
 			continue
 		}
@@ -160,7 +160,7 @@ func TestAV1PlaysHoweverPacketsDivideIt(t *testing.T) {
 			}
 		}
 		in := newStream(t, "AV1")
-		var late []*egress.Packet
+		var late []*packet.Packet
 		for _, d := range wire {
 			if late == nil && d.timestamp == pictures*3000 {
 				late = in.joined()

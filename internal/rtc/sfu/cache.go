@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Limits of the keyframe cache. A GOP that exceeds them is discarded, because a
@@ -19,19 +19,19 @@ const (
 // keyframeCache holds the packets since the last keyframe in sequence number order. It
 // is guarded by the track's lock.
 type keyframeCache struct {
-	packets []*egress.Packet
+	packets []*packet.Packet
 	bytes   int
 	shared  bool // packets has been shared, so its elements must not be modified
 }
 
 // start restarts the cache with p, the first packet of a keyframe.
-func (c *keyframeCache) start(p *egress.Packet) {
+func (c *keyframeCache) start(p *packet.Packet) {
 	c.reset()
 	c.append(p)
 }
 
 // add inserts p in sequence number order. It ignores packets that precede the keyframe.
-func (c *keyframeCache) add(p *egress.Packet) {
+func (c *keyframeCache) add(p *packet.Packet) {
 	n := len(c.packets)
 	switch {
 	case n == 0 || p.Seq <= c.packets[0].Seq:
@@ -53,7 +53,7 @@ func (c *keyframeCache) add(p *egress.Packet) {
 
 // append adds p at the end. This is safe for a shared slice, because readers never look
 // past its length.
-func (c *keyframeCache) append(p *egress.Packet) {
+func (c *keyframeCache) append(p *packet.Packet) {
 	c.packets = append(c.packets, p)
 	c.bytes += len(p.Payload)
 }
@@ -68,7 +68,7 @@ func (c *keyframeCache) reset() {
 
 // share returns the cached packets without copying them for each new viewer. The cache
 // never modifies the result, and clips it so that an append by the caller reallocates.
-func (c *keyframeCache) share() []*egress.Packet {
+func (c *keyframeCache) share() []*packet.Packet {
 	if len(c.packets) == 0 {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (c *keyframeCache) share() []*egress.Packet {
 func (c *keyframeCache) size() int { return c.bytes + len(c.packets)*storedOverhead }
 
 // keyframe returns the first cached packet, or nil.
-func (c *keyframeCache) keyframe() *egress.Packet {
+func (c *keyframeCache) keyframe() *packet.Packet {
 	if len(c.packets) == 0 {
 		return nil
 	}

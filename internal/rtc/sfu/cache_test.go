@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
-func seqsOf(packets []*egress.Packet) []uint64 {
+func seqsOf(packets []*packet.Packet) []uint64 {
 	var s []uint64
 	for _, p := range packets {
 		s = append(s, p.Seq)
@@ -21,14 +21,14 @@ func TestCacheKeepsOrder(t *testing.T) {
 	at := time.Now()
 	add := func(seqs ...uint64) {
 		for _, s := range seqs {
-			c.add(&egress.Packet{Seq: s, Payload: []byte{1}, Arrived: at})
+			c.add(&packet.Packet{Seq: s, Payload: []byte{1}, Arrived: at})
 		}
 	}
 	add(9) // no keyframe yet
 	if c.share() != nil {
 		t.Error("got cached packets without a keyframe")
 	}
-	c.start(&egress.Packet{Seq: 10, Payload: []byte{1}, Arrived: at})
+	c.start(&packet.Packet{Seq: 10, Payload: []byte{1}, Arrived: at})
 	add(11, 14, 13, 16, 9)
 	shared := c.share()
 	add(12, 15)
@@ -42,7 +42,7 @@ func TestCacheKeepsOrder(t *testing.T) {
 		t.Errorf("%d bytes, age %v", c.bytes, c.age(at.Add(time.Second)))
 	}
 	shared = c.share()
-	c.start(&egress.Packet{Seq: 20, Arrived: at})
+	c.start(&packet.Packet{Seq: 20, Arrived: at})
 	add(21)
 	if got := seqsOf(shared); !slices.Equal(got, []uint64{10, 11, 12, 13, 14, 15, 16}) {
 		t.Errorf("the shared slice changed with the next keyframe: %v", got)
@@ -59,11 +59,11 @@ func TestCacheKeepsOrder(t *testing.T) {
 func TestCacheDiscardsOversizedGOP(t *testing.T) {
 	at := time.Now()
 	big := make([]byte, 1<<20)
-	cases := map[string]func(i uint64) *egress.Packet{
-		"packets": func(i uint64) *egress.Packet { return &egress.Packet{Seq: i, Arrived: at} },
-		"bytes":   func(i uint64) *egress.Packet { return &egress.Packet{Seq: i, Arrived: at, Payload: big} },
-		"age": func(i uint64) *egress.Packet {
-			return &egress.Packet{Seq: i, Arrived: at.Add(time.Duration(i) * time.Second)}
+	cases := map[string]func(i uint64) *packet.Packet{
+		"packets": func(i uint64) *packet.Packet { return &packet.Packet{Seq: i, Arrived: at} },
+		"bytes":   func(i uint64) *packet.Packet { return &packet.Packet{Seq: i, Arrived: at, Payload: big} },
+		"age": func(i uint64) *packet.Packet {
+			return &packet.Packet{Seq: i, Arrived: at.Add(time.Duration(i) * time.Second)}
 		},
 	}
 	limits := map[string]uint64{"packets": maxCachePackets, "bytes": maxCacheBytes >> 20, "age": uint64(maxCacheAge/time.Second) + 1}

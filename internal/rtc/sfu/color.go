@@ -2,7 +2,7 @@ package sfu
 
 import (
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // statedColor is what a publisher last said about its color.
@@ -15,8 +15,8 @@ type statedColor struct {
 // stateColor adds the color-space extension to a video packet that lacks it, where receivers
 // need it. libwebrtc reads it only from the last packet of a frame, which for a viewer of scalable
 // video may be that of any layer, and keeps it for the following frames. The track's lock must be held.
-func (t *Track) stateColor(p *egress.Packet, endsLayer bool) {
-	if own := p.Extension(egress.ExtensionColorSpace); own != nil {
+func (t *Track) stateColor(p *packet.Packet, endsLayer bool) {
+	if own := p.Extension(packet.ExtensionColorSpace); own != nil {
 		t.color.value = own
 		t.color.timestamp = p.Timestamp
 		return
@@ -34,9 +34,9 @@ func (t *Track) stateColor(p *egress.Packet, endsLayer bool) {
 	if value == nil {
 		return
 	}
-	var all [maxExtensions + 1]egress.HeaderExtension
+	var all [maxExtensions + 1]packet.HeaderExtension
 	n := copy(all[:], p.Extensions)
-	all[n] = egress.HeaderExtension{Kind: egress.ExtensionColorSpace, Value: value}
+	all[n] = packet.HeaderExtension{Kind: packet.ExtensionColorSpace, Value: value}
 	p.Extensions = t.slab.elements(all[:n+1])
 }
 

@@ -8,14 +8,14 @@ import (
 
 	"github.com/pion/rtp"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // putColored receives the next packet, with a color-space extension in the two-byte form unless color is "".
 func (s *stream) putColored(t *testing.T, timestamp uint32, marker bool, payload []byte, color string) {
 	t.Helper()
 	const id = 200
-	s.forwarded[id] = egress.ExtensionColorSpace
+	s.forwarded[id] = packet.ExtensionColorSpace
 	s.seq++
 	p := rtp.Packet{Version: 2, Marker: marker, SequenceNumber: s.seq, Timestamp: timestamp, Payload: payload}
 	if color != "" {
@@ -32,11 +32,11 @@ func (s *stream) putColored(t *testing.T, timestamp uint32, marker bool, payload
 	s.receive(b, time.Now())
 }
 
-func wantColors(t *testing.T, packets []*egress.Packet, want string) {
+func wantColors(t *testing.T, packets []*packet.Packet, want string) {
 	t.Helper()
 	var got []string
 	for _, p := range packets {
-		got = append(got, fmt.Sprintf("[%x]", p.Extension(egress.ExtensionColorSpace)))
+		got = append(got, fmt.Sprintf("[%x]", p.Extension(packet.ExtensionColorSpace)))
 	}
 	if strings.Join(got, "") != want {
 		t.Errorf("got the colors %s, want %s", got, want)

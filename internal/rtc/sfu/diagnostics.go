@@ -10,7 +10,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Trouble is a diagnosed media problem. The values are the cause codes of the API; ""
@@ -121,7 +121,7 @@ func (t *Track) readParameterSets(sets *bitstream.NALs) {
 
 // checkFrameOrder detects frame structures that players cannot handle. It runs on the
 // read goroutine.
-func (t *Track) checkFrameOrder(p *egress.Packet, c *bitstream.Content) {
+func (t *Track) checkFrameOrder(p *packet.Packet, c *bitstream.Content) {
 	if p.Seq <= t.newest {
 		return // a late packet says nothing about the order
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pion/srtp/v3"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
@@ -44,7 +45,7 @@ func BenchmarkFanOutToStreams(b *testing.B) {
 	track, claim := newDirectTrack(b)
 	defer claim.Close()
 	for _, s := range streams(b, 1000, true) {
-		track.attach(s, egress.Format{PayloadType: 96, ClockRate: 90000}, nil, false)
+		track.attach(s, packet.Format{PayloadType: 96, ClockRate: 90000}, nil, false)
 	}
 	packet := datagram(1, 1, make([]byte, 1100))
 	copy(packet[12:], vp8Key)

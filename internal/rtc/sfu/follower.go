@@ -8,18 +8,18 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Output receives a track's packets. It is an *egress.Stream, a link to another node,
 // or a test double. Its methods are called with the track's lock held, so they must not
 // block. Write may run on the goroutine that reads the socket for all sessions.
 type Output interface {
-	Bind(src egress.Source, f egress.Format, backlog []*egress.Packet)
-	Join(src egress.Source, f egress.Format, packets []*egress.Packet)
-	Write(p *egress.Packet)
+	Bind(src packet.Source, f packet.Format, backlog []*packet.Packet)
+	Join(src packet.Source, f packet.Format, packets []*packet.Packet)
+	Write(p *packet.Packet)
 	Hold()
-	Unbind(src egress.Source)
+	Unbind(src packet.Source)
 }
 
 // StorageOutput is an Output that only stores packets. They may reach it late and in batches, and the
@@ -181,10 +181,10 @@ func (t *Track) Feed(out Output, after uint64) (stop func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if packets, ok := t.packetsAfter(after); ok {
-		out.Join(t, egress.Format{}, packets)
+		out.Join(t, packet.Format{}, packets)
 	} else {
 		backlog := t.cache.share()
-		out.Bind(t, egress.Format{}, backlog)
+		out.Bind(t, packet.Format{}, backlog)
 		if t.kind == video && len(backlog) == 0 {
 			t.RequestKeyframe()
 		}
@@ -205,7 +205,7 @@ func (t *Track) Feed(out Output, after uint64) (stop func()) {
 
 // packetsAfter returns the buffered packets that follow a sequence number, or false if
 // some are no longer available. The track's lock must be held.
-func (t *Track) packetsAfter(after uint64) (packets []*egress.Packet, ok bool) {
+func (t *Track) packetsAfter(after uint64) (packets []*packet.Packet, ok bool) {
 	if after == 0 || after > t.newest || t.newest-after >= t.ring.size() || t.ring.expired(after+1) || t.muted.Load() || after < t.lastMutedSeq {
 		return nil, false
 	}

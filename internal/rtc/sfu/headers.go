@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // maxHeaders limits the packets that a headerBuffer holds.
@@ -23,7 +23,7 @@ type headerBuffer struct {
 }
 
 type heldPacket struct {
-	*egress.Packet
+	*packet.Packet
 	sps, recovery bool
 }
 
@@ -41,14 +41,14 @@ func (h *headerBuffer) has(seq uint64) bool {
 }
 
 // hasPredecessor reports whether the packet before p has arrived.
-func (t *Track) hasPredecessor(p *egress.Packet) bool {
+func (t *Track) hasPredecessor(p *packet.Packet) bool {
 	return p.Seq == t.newest+1 || t.ring.packet(p.Seq-1) != nil || t.isHeld(p.Seq-1)
 }
 
 // hold buffers p and returns true if p must wait for its frame's picture data. It fixes
 // the marker and timestamp of other packets without picture data, because receivers end
 // a frame at every marker and stall at a packet that belongs to no frame.
-func (t *Track) hold(p *egress.Packet, c *bitstream.Content) bool {
+func (t *Track) hold(p *packet.Packet, c *bitstream.Content) bool {
 	h := &t.headers
 	if p.Seq <= t.newest {
 		if c.Part != bitstream.Picture {
@@ -78,7 +78,7 @@ func (t *Track) hold(p *egress.Packet, c *bitstream.Content) bool {
 
 // attachHeaders makes the first n held packets part of the frame of p. Packets before a
 // gap keep their timestamp, because they may belong to the missing frame.
-func (t *Track) attachHeaders(p *egress.Packet, n int) {
+func (t *Track) attachHeaders(p *packet.Packet, n int) {
 	for i, e := range t.headers.held[:n] {
 		e.Marker = false
 		if adjacent := p.Seq-e.Seq == uint64(n-i); adjacent && e.Timestamp != p.Timestamp {
@@ -91,7 +91,7 @@ func (t *Track) attachHeaders(p *egress.Packet, n int) {
 }
 
 // repairLate is attachHeaders for a packet that arrives after its successor.
-func (t *Track) repairLate(p *egress.Packet) {
+func (t *Track) repairLate(p *packet.Packet) {
 	previous, next := t.passed(p.Seq-1), t.passed(p.Seq+1)
 	trailing := previous != nil && previous.Timestamp == p.Timestamp && !previous.Marker
 	switch {

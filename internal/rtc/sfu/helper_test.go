@@ -12,7 +12,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -98,28 +98,28 @@ func datagram(seq uint16, timestamp uint32, payload []byte) []byte {
 // viewer is an Output that records its packets.
 type viewer struct {
 	mu     sync.Mutex
-	source egress.Source
-	format egress.Format
+	source packet.Source
+	format packet.Format
 	binds  int
 	holds  int
-	got    []*egress.Packet // since the last Bind, backlog included
+	got    []*packet.Packet // since the last Bind, backlog included
 	all    int
 }
 
-func (v *viewer) Bind(src egress.Source, f egress.Format, backlog []*egress.Packet) {
+func (v *viewer) Bind(src packet.Source, f packet.Format, backlog []*packet.Packet) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.source, v.format = src, f
-	v.got = append([]*egress.Packet(nil), backlog...)
+	v.got = append([]*packet.Packet(nil), backlog...)
 	v.all += len(backlog)
 	v.binds++
 }
 
-func (v *viewer) Join(src egress.Source, f egress.Format, packets []*egress.Packet) {
+func (v *viewer) Join(src packet.Source, f packet.Format, packets []*packet.Packet) {
 	v.Bind(src, f, packets)
 }
 
-func (v *viewer) Write(p *egress.Packet) {
+func (v *viewer) Write(p *packet.Packet) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.source == nil {
@@ -135,7 +135,7 @@ func (v *viewer) Hold() {
 	v.holds++
 }
 
-func (v *viewer) Unbind(src egress.Source) {
+func (v *viewer) Unbind(src packet.Source) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.source == src {
@@ -146,7 +146,7 @@ func (v *viewer) Unbind(src egress.Source) {
 func (v *viewer) bound() bool { return v.from() != nil }
 
 // from returns the viewer's source, or nil.
-func (v *viewer) from() egress.Source {
+func (v *viewer) from() packet.Source {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.source
@@ -163,20 +163,20 @@ func (v *viewer) seqs() []uint16 {
 	return s
 }
 
-func (v *viewer) packets() []*egress.Packet {
+func (v *viewer) packets() []*packet.Packet {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return append([]*egress.Packet(nil), v.got...)
+	return append([]*packet.Packet(nil), v.got...)
 }
 
-func plays(mimeTypes ...string) func(webrtc.RTPCodecCapability) (egress.Format, bool) {
-	return func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+func plays(mimeTypes ...string) func(webrtc.RTPCodecCapability) (packet.Format, bool) {
+	return func(c webrtc.RTPCodecCapability) (packet.Format, bool) {
 		for i, m := range mimeTypes {
 			if m == c.MimeType {
-				return egress.Format{PayloadType: uint8(96 + i), ClockRate: c.ClockRate}, true
+				return packet.Format{PayloadType: uint8(96 + i), ClockRate: c.ClockRate}, true
 			}
 		}
-		return egress.Format{}, false
+		return packet.Format{}, false
 	}
 }
 

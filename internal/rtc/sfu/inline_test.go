@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // TryReceive forwards a packet without the room's lock, or declines it without effect.
@@ -23,7 +23,7 @@ func TestTryReceive(t *testing.T) {
 		"locked":    {func(t *testing.T, track *Track) { t.Helper(); track.mu.Lock(); t.Cleanup(track.mu.Unlock) }, false},
 		"many viewers": {func(_ *testing.T, track *Track) {
 			for range maxInlineOutputs + 1 {
-				track.attach(&discard{}, egress.Format{}, nil, false)
+				track.attach(&discard{}, packet.Format{}, nil, false)
 			}
 		}, false},
 	} {

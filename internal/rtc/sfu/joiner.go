@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // maxJoints limits the packets that wait in a joiner. A picture's padding at 40 Mbit/s fits.
@@ -22,7 +22,7 @@ type joiner struct {
 }
 
 type joint struct {
-	*egress.Packet
+	*packet.Packet
 	awaitsPrevious, awaitsNext bool
 	toPrevious, toNext         bool // see bitstream.AV1Rewriter.Join
 	hidden                     bool // it ends a frame that is not shown
@@ -42,7 +42,7 @@ func (j *joiner) find(seq uint64) *joint {
 
 // last returns the held packet of the picture of p that waits for it, if only empty packets lie
 // between them and there is room for one more.
-func (j *joiner) last(p *egress.Packet) *joint {
+func (j *joiner) last(p *packet.Packet) *joint {
 	if len(j.held) >= maxJoints-1 {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (j *joiner) last(p *egress.Packet) *joint {
 
 // pass forwards a packet that is not a held header, or holds it in the joiner or in lateSets. It reports
 // whether the joiner has released the start of a keyframe. c is nil for a packet that has been held.
-func (t *Track) pass(p *egress.Packet, c *bitstream.Content) (key bool) {
+func (t *Track) pass(p *packet.Packet, c *bitstream.Content) (key bool) {
 	j, e := &t.joiner, joint{Packet: p}
 	hasSlices := t.codec == bitstream.H264 || t.codec == bitstream.H265
 	repairsMarker := hasSlices && t.markers.observe(p, c)
@@ -110,7 +110,7 @@ func (t *Track) meetNeighbors(e *joint) {
 
 // neighbor returns the nearest packet with a payload before seq (step -1) or after it (step 1). It
 // returns nil if a packet between them is missing or has expired.
-func (t *Track) neighbor(seq uint64, step int) (p *egress.Packet, expired bool) {
+func (t *Track) neighbor(seq uint64, step int) (p *packet.Packet, expired bool) {
 	for range maxJoints {
 		seq += uint64(step)
 		p = t.passed(seq)
@@ -122,7 +122,7 @@ func (t *Track) neighbor(seq uint64, step int) (p *egress.Packet, expired bool) 
 }
 
 // passed returns the packet seq from the joiner or the ring, or nil.
-func (t *Track) passed(seq uint64) *egress.Packet {
+func (t *Track) passed(seq uint64) *packet.Packet {
 	if e := t.joiner.find(seq); e != nil {
 		return e.Packet
 	}
@@ -130,7 +130,7 @@ func (t *Track) passed(seq uint64) *egress.Packet {
 }
 
 // meet settles the boundary between the neighbors a and b, if both have arrived.
-func (t *Track) meet(a, b *egress.Packet) {
+func (t *Track) meet(a, b *packet.Packet) {
 	if a == nil || b == nil {
 		return
 	}
@@ -153,7 +153,7 @@ func (t *Track) meet(a, b *egress.Packet) {
 
 // endPicture gives the marker to the packet seq, if it waits for the next one. extensions, unless
 // nil, are those of the dropped padding that ended the picture.
-func (t *Track) endPicture(seq uint64, extensions []egress.HeaderExtension) {
+func (t *Track) endPicture(seq uint64, extensions []packet.HeaderExtension) {
 	e := t.joiner.find(seq)
 	if e == nil || !e.awaitsNext {
 		return

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // prepare inspects a video packet before it is forwarded. key reports that a keyframe
 // has started. If ready is false, the packet is held until its frame's picture data
 // arrives. Every method in this file requires the track's lock.
-func (t *Track) prepare(p *egress.Packet, c *bitstream.Content, wire uint64) (key, ready bool) {
+func (t *Track) prepare(p *packet.Packet, c *bitstream.Content, wire uint64) (key, ready bool) {
 	t.params.observe(&c.NALs, p.Timestamp)
 	t.readFrameSize(&c.NALs, p.Payload)
 	t.checkFrameOrder(p, c)
@@ -33,7 +33,7 @@ func (t *Track) prepare(p *egress.Packet, c *bitstream.Content, wire uint64) (ke
 
 // startsKeyframe reports whether p is the first sign of a keyframe, or moves the start
 // of the last one back.
-func (t *Track) startsKeyframe(p *egress.Packet, c *bitstream.Content) bool {
+func (t *Track) startsKeyframe(p *packet.Packet, c *bitstream.Content) bool {
 	switch {
 	case !c.Intra && c.SPS == nil && c.VPS == nil:
 		return false
@@ -51,14 +51,14 @@ func (t *Track) startsKeyframe(p *egress.Packet, c *bitstream.Content) bool {
 
 // isRecoveryPoint reports whether p starts a recovery point that should stand in for an
 // overdue keyframe. Browsers cannot start decoding there, but other players can.
-func (t *Track) isRecoveryPoint(p *egress.Packet, c *bitstream.Content) bool {
+func (t *Track) isRecoveryPoint(p *packet.Packet, c *bitstream.Content) bool {
 	isRecovery := func(e heldPacket) bool { return e.recovery && e.Timestamp == p.Timestamp }
 	return (c.Recovery || slices.ContainsFunc(t.headers.held, isRecovery)) &&
 		p.Seq > t.newest && t.params.cameWith(p.Timestamp) && t.KeyframeOverdue(p.Arrived)
 }
 
 // firstHeld returns the first held packet of the frame of p, or nil.
-func (t *Track) firstHeld(p *egress.Packet) *egress.Packet {
+func (t *Track) firstHeld(p *packet.Packet) *packet.Packet {
 	for _, e := range t.headers.held {
 		if e.Seq < p.Seq && e.Timestamp == p.Timestamp && len(e.Payload) > 0 {
 			return e.Packet
@@ -70,11 +70,11 @@ func (t *Track) firstHeld(p *egress.Packet) *egress.Packet {
 // markKeyframe sets Key on the first packet of the keyframe of p. If the keyframe lacks
 // its parameter sets, it inserts a packet with them before p, which shifts the sequence
 // numbers of p and all later packets by one.
-func (t *Track) markKeyframe(p *egress.Packet, c *bitstream.Content, wire uint64) {
+func (t *Track) markKeyframe(p *packet.Packet, c *bitstream.Content, wire uint64) {
 	h := &t.headers
 	if before, _ := h.find(p.Seq); c.Intra && p.Seq > t.newest && before == len(h.held) && !t.numbered {
 		if sets := t.params.missing(p.Timestamp); sets != nil {
-			repeated := &egress.Packet{Seq: p.Seq, Timestamp: p.Timestamp, Payload: sets, Arrived: p.Arrived}
+			repeated := &packet.Packet{Seq: p.Seq, Timestamp: p.Timestamp, Payload: sets, Arrived: p.Arrived}
 			span := p.Seq - t.newest - 1
 			if followsGap := t.hasKey && span > uint64(len(h.held)); followsGap && t.lateSets.inserted == nil {
 				t.lateSets = lateSets{inserted: repeated, slice: p, from: wire - span, to: wire}
@@ -97,7 +97,7 @@ func (t *Track) markKeyframe(p *egress.Packet, c *bitstream.Content, wire uint64
 
 // frameStart returns the packet at which the keyframe of key begins. That is an earlier one
 // if its headers had to be forwarded before the picture data arrived.
-func (t *Track) frameStart(key *egress.Packet) *egress.Packet {
+func (t *Track) frameStart(key *packet.Packet) *packet.Packet {
 	first := key
 	for seq := key.Seq - 1; t.kind == video && seq > t.lastMutedSeq; seq-- {
 		p := t.ring.packet(seq)
@@ -112,7 +112,7 @@ func (t *Track) frameStart(key *egress.Packet) *egress.Packet {
 }
 
 // cacheFrom restarts the cache at the keyframe of key, which is in the ring.
-func (t *Track) cacheFrom(key *egress.Packet) {
+func (t *Track) cacheFrom(key *packet.Packet) {
 	first := t.frameStart(key)
 	if !first.Key {
 		marked := t.slab.packet()

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // eachPacketization runs a test for every codec and packetization.
@@ -28,8 +28,8 @@ func eachPacketization(t *testing.T, test func(t *testing.T, s syntax, pack func
 	})
 }
 
-func keys(packets []*egress.Packet) string {
-	return outline(slices.DeleteFunc(slices.Clone(packets), func(p *egress.Packet) bool { return !p.Key }))
+func keys(packets []*packet.Packet) string {
+	return outline(slices.DeleteFunc(slices.Clone(packets), func(p *packet.Packet) bool { return !p.Key }))
 }
 
 // Viewers, other nodes and recorders start at the last keyframe, also if every picture has
@@ -51,7 +51,7 @@ func TestRepeatedHeadersAreNotKeyframes(t *testing.T) {
 		relayed, recorded := &viewer{}, &viewer{}
 		defer in.Feed(relayed, 0)()
 		defer in.Feed(recorded, in.Before(time.Now()))()
-		for name, got := range map[string][]*egress.Packet{"viewer": in.joined(), "node": relayed.packets(), "recorder": recorded.packets()} {
+		for name, got := range map[string][]*packet.Packet{"viewer": in.joined(), "node": relayed.packets(), "recorder": recorded.packets()} {
 			if !slices.Equal(got, all[before:]) {
 				t.Errorf("%s: got %s, want %s", name, outline(got), outline(all[before:]))
 			}
@@ -225,7 +225,7 @@ func TestEveryPPSIsRepeated(t *testing.T) {
 				sent = slices.Insert(slices.Clone(sent), len(sent)-1, inserted)
 			}
 			got := in.joined()
-			if !slices.EqualFunc(got, sent, func(p *egress.Packet, want []byte) bool { return bytes.Equal(p.Payload, want) }) {
+			if !slices.EqualFunc(got, sent, func(p *packet.Packet, want []byte) bool { return bytes.Equal(p.Payload, want) }) {
 				t.Errorf("%s: got %s, want the payloads %x", tt.name, outline(got), sent)
 			}
 		}

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // lateSets holds the start of a keyframe that lacks parameter sets and follows a gap, because
 // the missing packets may have new ones. libwebrtc would decode the keyframe without waiting
 // for them. Every method in this file requires the track's lock.
 type lateSets struct {
-	inserted, slice *egress.Packet // nil unless a keyframe waits
+	inserted, slice *packet.Packet // nil unless a keyframe waits
 	from, to        uint64         // the publisher's numbers of the gap's first packet and of the slice
 }
 
@@ -29,7 +29,7 @@ func (t *Track) releaseLateSets(now time.Time) bool {
 	if sets := t.params.packet(); sets != nil {
 		l.inserted.Payload = sets
 	}
-	for _, p := range []*egress.Packet{l.inserted, l.slice} {
+	for _, p := range []*packet.Packet{l.inserted, l.slice} {
 		if t.ring.canStore(p.Seq) {
 			t.pass(p, nil)
 		}

@@ -2,7 +2,7 @@ package sfu
 
 import (
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // minWrongMarkers is how many show a habit. A rare one does less harm than the delay of the repair.
@@ -21,7 +21,7 @@ type markerCheck struct {
 }
 
 // observe reads a packet, and reports whether the track's markers need repair. c may be nil.
-func (m *markerCheck) observe(p *egress.Packet, c *bitstream.Content) bool {
+func (m *markerCheck) observe(p *packet.Packet, c *bitstream.Content) bool {
 	isNext := p.Seq == m.seq+1
 	if len(p.Payload) == 0 && isNext {
 		m.seq = p.Seq

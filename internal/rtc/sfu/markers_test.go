@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 func TestWrongMarkersAreRepaired(t *testing.T) {
@@ -26,7 +26,7 @@ func TestWrongMarkersAreRepaired(t *testing.T) {
 				}
 			}
 			got := in.live.packets()
-			slices.SortFunc(got, func(a, b *egress.Packet) int { return cmp.Compare(a.Seq, b.Seq) })
+			slices.SortFunc(got, func(a, b *packet.Packet) int { return cmp.Compare(a.Seq, b.Seq) })
 			if len(got) < 1+4*pictures {
 				t.Fatalf("%s, markers %t: got only %s", s.codec, marked, outline(got))
 			}

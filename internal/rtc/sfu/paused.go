@@ -1,6 +1,9 @@
 package sfu
 
-import "github.com/sluicemedia/sluice/internal/rtc/egress"
+import (
+	"github.com/sluicemedia/sluice/internal/media/packet"
+	"github.com/sluicemedia/sluice/internal/rtc/egress"
+)
 
 // keyframeFeed gives a viewer whose video is paused the keyframes of one track, so that it keeps
 // seeing a current picture. The zero value sends nothing. It is guarded by the room's lock.
@@ -30,18 +33,18 @@ func (k *keyframeFeed) set(t *Track, stream *egress.Stream, v *sink) {
 type keyframeOutput struct{ *egress.Stream }
 
 // Bind implements Output.
-func (o keyframeOutput) Bind(src egress.Source, f egress.Format, _ []*egress.Packet) {
+func (o keyframeOutput) Bind(src packet.Source, f packet.Format, _ []*packet.Packet) {
 	o.BindKeyframes(src, f)
 }
 
 // Join implements Output.
-func (o keyframeOutput) Join(src egress.Source, f egress.Format, _ []*egress.Packet) {
+func (o keyframeOutput) Join(src packet.Source, f packet.Format, _ []*packet.Packet) {
 	o.BindKeyframes(src, f)
 }
 
 // resume adds out as a viewer whose pause has ended. The stream then asks for a replay of the cache,
 // unless it has had one recently, so that feedback cannot multiply its traffic.
-func (t *Track) resume(out output, f egress.Format) *slot {
+func (t *Track) resume(out output, f packet.Format) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out.Bind(t, f, nil)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // actualCodec returns the track's codec with the profile found in the bitstream, which
@@ -63,7 +63,7 @@ func hasUncommonProfile(c webrtc.RTPCodecCapability) bool {
 }
 
 // setFormat rebinds a viewer with the format f, unless it already uses f.
-func (t *Track) setFormat(at *slot, f egress.Format) {
+func (t *Track) setFormat(at *slot, f packet.Format) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if v := &t.targets[at.index]; v.format != f {

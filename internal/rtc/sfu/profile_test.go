@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // The publisher announces one profile and sends another.
@@ -32,9 +32,9 @@ func TestCodecsReportActualProfile(t *testing.T) {
 	}
 	// Sink.Format receives the actual profile too.
 	var offered webrtc.RTPCodecCapability
-	s := sink{out: &viewer{}, format: func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+	s := sink{out: &viewer{}, format: func(c webrtc.RTPCodecCapability) (packet.Format, bool) {
 		offered = c
-		return egress.Format{}, false
+		return packet.Format{}, false
 	}}
 	s.move(p.track, switchAsJoin, rs, rs.epoch)
 	if want := "profile-level-id=640028;level-asymmetry-allowed=1;packetization-mode=1"; offered.SDPFmtpLine != want {
@@ -49,11 +49,11 @@ func TestEarlyViewersGetActualProfile(t *testing.T) {
 		t.Fatal(err)
 	}
 	const announced, high = 96, 97
-	byProfile := func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+	byProfile := func(c webrtc.RTPCodecCapability) (packet.Format, bool) {
 		if strings.Contains(c.SDPFmtpLine, "profile-level-id=640028") {
-			return egress.Format{PayloadType: high, ClockRate: c.ClockRate}, true
+			return packet.Format{PayloadType: high, ClockRate: c.ClockRate}, true
 		}
-		return egress.Format{PayloadType: announced, ClockRate: c.ClockRate}, true
+		return packet.Format{PayloadType: announced, ClockRate: c.ClockRate}, true
 	}
 	waiting, onlyAnnounced := &viewer{}, &viewer{}
 	subscribe(t, rs, "r").start([kinds]sink{video: {out: waiting, format: byProfile}})

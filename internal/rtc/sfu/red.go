@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Redundant audio (RFC 2198) is unpacked on arrival: the redundant blocks fill gaps,
@@ -29,7 +29,7 @@ type RED struct {
 // for blocks that are not Opus.
 type redPayload struct {
 	primary []byte
-	blocks  [maxRedundant]egress.Block // newest first
+	blocks  [maxRedundant]packet.Block // newest first
 	n       int
 }
 
@@ -51,7 +51,7 @@ func parseRED(b []byte, opus uint8) (r redPayload, ok bool) {
 			return redPayload{}, false
 		}
 		if i := (end-at)/4 - 1; i < maxRedundant && b[at]&0x7f == opus {
-			r.blocks[i] = egress.Block{Age: head >> 10 & 0x3fff, Payload: data[:size]}
+			r.blocks[i] = packet.Block{Age: head >> 10 & 0x3fff, Payload: data[:size]}
 		}
 		data = data[size:]
 	}
@@ -106,7 +106,7 @@ func (t *Track) canRecover(seq uint64, timestamp uint32) bool {
 
 // addRedundancy attaches up to n preceding packets to p, excluding any from before the
 // end of a mute. It must be called with the track's lock held, before p is forwarded.
-func (t *Track) addRedundancy(p *egress.Packet, n int) {
+func (t *Track) addRedundancy(p *packet.Packet, n int) {
 	if n <= 0 || t.kind != audio || len(p.Payload) == 0 {
 		return
 	}
@@ -116,15 +116,15 @@ func (t *Track) addRedundancy(p *egress.Packet, n int) {
 		if q == nil || len(q.Payload) == 0 {
 			break
 		}
-		blocks = append(blocks, egress.Block{Age: p.Timestamp - q.Timestamp, Payload: q.Payload})
+		blocks = append(blocks, packet.Block{Age: p.Timestamp - q.Timestamp, Payload: q.Payload})
 	}
 	p.Redundant = blocks
 }
 
 // redundant returns an empty slice with capacity n.
-func (s *slab) redundant(n int) []egress.Block {
+func (s *slab) redundant(n int) []packet.Block {
 	if n > len(s.blocks) {
-		s.blocks = make([]egress.Block, slabPackets)
+		s.blocks = make([]packet.Block, slabPackets)
 	}
 	b := s.blocks[:0:n]
 	s.blocks = s.blocks[n:]

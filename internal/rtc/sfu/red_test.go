@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 var testRED = RED{PayloadType: 63, Opus: 96}
 
 // marshalRED takes blocks newest first.
-func marshalRED(primary []byte, blocks []egress.Block) []byte {
+func marshalRED(primary []byte, blocks []packet.Block) []byte {
 	var head, data []byte
 	for _, b := range slices.Backward(blocks) {
 		head = binary.BigEndian.AppendUint32(head, uint32(0x80|testRED.Opus)<<24|b.Age<<10|uint32(len(b.Payload)))
@@ -43,9 +43,9 @@ func parseREDWord(word string) []byte {
 	if len(parts) == 1 {
 		return datagram(uint16(n), uint32(n)*960, []byte(word))
 	}
-	var blocks []egress.Block
+	var blocks []packet.Block
 	for _, part := range parts[1:] {
-		blocks = append(blocks, egress.Block{Age: uint32(n-number(part)) * 960, Payload: []byte(part)})
+		blocks = append(blocks, packet.Block{Age: uint32(n-number(part)) * 960, Payload: []byte(part)})
 	}
 	return redDatagram(n, marshalRED([]byte(parts[0]), blocks))
 }

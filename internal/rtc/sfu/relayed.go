@@ -119,7 +119,7 @@ type Numbered interface {
 
 // Number is the metadata of a relayed packet.
 type Number struct {
-	Seq     uint64    // as in egress.Packet, the same on all nodes
+	Seq     uint64    // as in packet.Packet, the same on all nodes
 	Arrived time.Time // arrival time at the publisher's node
 	Cut     bool      // packets missing before this one will not arrive
 	// Redundant is the number of earlier packets to attach for viewers that use RED.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // joinRecorder is a viewer that also records whether it was started without pacing.
@@ -15,7 +15,7 @@ type joinRecorder struct {
 	joined bool
 }
 
-func (v *joinRecorder) Join(src egress.Source, f egress.Format, packets []*egress.Packet) {
+func (v *joinRecorder) Join(src packet.Source, f packet.Format, packets []*packet.Packet) {
 	v.joined = true
 	v.viewer.Join(src, f, packets)
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pion/rtcp"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // requestKeyframe sends a PLI from the viewer and lets the node act on it.
@@ -149,7 +149,7 @@ func TestLayerSwitchNeedsNoRoomForBacklog(t *testing.T) {
 			return true
 		})
 		p := live(t, rs, "r", "", ClaimConfig{})
-		defer p.track.detach(p.track.attach(&discard{}, egress.Format{}, p.track, false))
+		defer p.track.detach(p.track.attach(&discard{}, packet.Format{}, p.track, false))
 		time.Sleep(3 * fastResponseTime)
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -34,7 +34,7 @@ type retention struct {
 	storageFeeds atomic.Int32
 	// keyframe is the first packet of the keyframe cache, or nil. Audio is kept from its
 	// arrival on, because a recording starts there.
-	keyframe atomic.Pointer[egress.Packet]
+	keyframe atomic.Pointer[packet.Packet]
 
 	// Guarded by the track's lock.
 	nextExpiry time.Time
@@ -44,7 +44,7 @@ type retention struct {
 }
 
 // requested records a viewer's request for p, which is nil if it has expired.
-func (r *retention) requested(p *egress.Packet) {
+func (r *retention) requested(p *packet.Packet) {
 	if p == nil || time.Since(p.Arrived) > lateRequest {
 		r.late.Store(true)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const retainedPayload = 1100
@@ -77,7 +77,7 @@ func (c *testCamera) run(d time.Duration) {
 }
 
 // oldest returns the first packet of the unbroken run that ends with the newest.
-func oldest(t *Track) *egress.Packet {
+func oldest(t *Track) *packet.Packet {
 	p := t.ring.packet(t.newest)
 	for t.ring.packet(p.Seq-1) != nil {
 		p = t.ring.packet(p.Seq - 1)

@@ -4,24 +4,24 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // ring holds recent packets for retransmission. One goroutine stores packets and any
 // goroutine may look them up without a lock, so a retransmission never waits for a
 // fan-out.
 type ring struct {
-	slots []atomic.Pointer[egress.Packet] // the length is a power of two
+	slots []atomic.Pointer[packet.Packet] // the length is a power of two
 	floor atomic.Uint64                   // packets with lower sequence numbers have expired
 	bytes int                             // of the stored packets; guarded by the track's lock
 }
 
 func (r *ring) size() uint64 { return uint64(len(r.slots)) }
 
-func (r *ring) slot(seq uint64) *atomic.Pointer[egress.Packet] { return &r.slots[seq&(r.size()-1)] }
+func (r *ring) slot(seq uint64) *atomic.Pointer[packet.Packet] { return &r.slots[seq&(r.size()-1)] }
 
 // packet returns the packet with sequence number seq, or nil if it is not in the ring.
-func (r *ring) packet(seq uint64) *egress.Packet {
+func (r *ring) packet(seq uint64) *packet.Packet {
 	if p := r.slot(seq).Load(); p != nil && p.Seq == seq {
 		return p
 	}
@@ -37,10 +37,10 @@ func (r *ring) canStore(seq uint64) bool {
 	return !r.expired(seq) && (p == nil || p.Seq < seq)
 }
 
-func (r *ring) store(p *egress.Packet) { r.replace(p.Seq, p) }
+func (r *ring) store(p *packet.Packet) { r.replace(p.Seq, p) }
 
 // replace puts p, which may be nil, in the slot of seq.
-func (r *ring) replace(seq uint64, p *egress.Packet) {
+func (r *ring) replace(seq uint64, p *packet.Packet) {
 	r.bytes += packetSize(p) - packetSize(r.slot(seq).Swap(p))
 }
 
@@ -61,7 +61,7 @@ func (r *ring) expire(newest, keep uint64, cutoff time.Time) {
 	floor := r.floor.Load()
 	start := max(floor, newest+1-min(newest, r.size()))
 	end := start
-	var frame *egress.Packet
+	var frame *packet.Packet
 	for seq := start; seq <= min(keep, newest); seq++ {
 		p := r.slot(seq).Load()
 		if p == nil {

@@ -1,6 +1,8 @@
 package sfu
 
-import "github.com/sluicemedia/sluice/internal/rtc/egress"
+import (
+	"github.com/sluicemedia/sluice/internal/media/packet"
+)
 
 const (
 	// Slab sizes in bytes, enough for about fifteen video packets or a few dozen audio
@@ -18,9 +20,9 @@ const (
 type slab struct {
 	size       int
 	payload    []byte
-	packets    []egress.Packet
-	extensions []egress.HeaderExtension
-	blocks     []egress.Block
+	packets    []packet.Packet
+	extensions []packet.HeaderExtension
+	blocks     []packet.Block
 }
 
 // bytes returns an empty slice with capacity n.
@@ -36,9 +38,9 @@ func (s *slab) bytes(n int) []byte {
 	return b
 }
 
-func (s *slab) packet() *egress.Packet {
+func (s *slab) packet() *packet.Packet {
 	if len(s.packets) == 0 {
-		s.packets = make([]egress.Packet, slabPackets)
+		s.packets = make([]packet.Packet, slabPackets)
 		s.extensions = nil // its values would keep earlier payloads alive, for long if extensions are rare
 	}
 	p := &s.packets[0]
@@ -47,10 +49,10 @@ func (s *slab) packet() *egress.Packet {
 }
 
 // elements returns a copy of header extensions.
-func (s *slab) elements(from []egress.HeaderExtension) []egress.HeaderExtension {
+func (s *slab) elements(from []packet.HeaderExtension) []packet.HeaderExtension {
 	n := len(from)
 	if n > len(s.extensions) {
-		s.extensions = make([]egress.HeaderExtension, slabPackets)
+		s.extensions = make([]packet.HeaderExtension, slabPackets)
 	}
 	e := s.extensions[:n:n]
 	s.extensions = s.extensions[n:]

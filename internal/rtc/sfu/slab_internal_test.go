@@ -5,7 +5,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Only keyframes may have an extension, so one slab of elements could outlive many of payloads.
@@ -13,7 +13,7 @@ func TestRareExtensionsKeepNoOldPayloads(t *testing.T) {
 	s := slab{size: videoSlab}
 	value := append(s.bytes(4), 1, 2, 3, 4)
 	old := weak.Make(&value[0])
-	s.packet().Extensions = s.elements([]egress.HeaderExtension{{Kind: egress.ExtensionColorSpace, Value: value}})
+	s.packet().Extensions = s.elements([]packet.HeaderExtension{{Kind: packet.ExtensionColorSpace, Value: value}})
 	for range 2 * slabPackets {
 		s.packet().Payload = s.bytes(1000)
 	}

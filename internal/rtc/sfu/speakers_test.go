@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // sound returns the level in -dBov of a talker's n-th packet, or notSent.
@@ -82,7 +82,7 @@ func simulateCall(t *testing.T, test func(*call)) {
 func (c *call) add(name string, s sound) {
 	claim, err := c.rooms.Publish("r", name, ClaimConfig{})
 	wantErr(c.T, "publish", err, nil)
-	track, err := claim.AddTrack(TrackConfig{Kind: "audio", Codec: opus, Extensions: map[uint8]egress.ExtensionKind{1: egress.ExtensionAudioLevel}}, newSource(c))
+	track, err := claim.AddTrack(TrackConfig{Kind: "audio", Codec: opus, Extensions: map[uint8]packet.ExtensionKind{1: packet.ExtensionAudioLevel}}, newSource(c))
 	wantErr(c.T, "add track", err, nil)
 	wantErr(c.T, "start", claim.Start(), nil)
 	c.talkers[name], c.names = &talker{Claim: claim, track: track, sound: s}, append(c.names, name)
@@ -330,7 +330,7 @@ func TestSpeakerSessionGetsNoMutedAudio(t *testing.T) {
 
 func TestVoiceMeterDoesNotAllocate(t *testing.T) {
 	var v voiceMeter
-	p := &egress.Packet{Payload: make([]byte, 40), Extensions: []egress.HeaderExtension{{Kind: egress.ExtensionAudioLevel, Value: []byte{0}}}}
+	p := &packet.Packet{Payload: make([]byte, 40), Extensions: []packet.HeaderExtension{{Kind: packet.ExtensionAudioLevel, Value: []byte{0}}}}
 	if n := testing.AllocsPerRun(1000, func() {
 		p.Seq, p.Timestamp, p.Extensions[0].Value[0] = p.Seq+1, p.Timestamp+960, byte(p.Seq%100)
 		v.observe(p, 48000, time.Duration(p.Seq)*packetTime)
@@ -344,7 +344,7 @@ func BenchmarkUnwatchedAudio(b *testing.B) {
 	rs := NewRooms(Config{}, nopLog())
 	b.Cleanup(rs.Close)
 	claim, _ := rs.Publish("r", "", ClaimConfig{})
-	track, _ := claim.AddTrack(TrackConfig{Kind: "audio", Codec: opus, Extensions: map[uint8]egress.ExtensionKind{1: egress.ExtensionAudioLevel}}, newSource(b))
+	track, _ := claim.AddTrack(TrackConfig{Kind: "audio", Codec: opus, Extensions: map[uint8]packet.ExtensionKind{1: packet.ExtensionAudioLevel}}, newSource(b))
 	packet, now := levelPacket(0, 0, 40), time.Now()
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // stream is a live video track that a test feeds directly, with a viewer from the start.
@@ -26,7 +26,7 @@ func newStream(t *testing.T, codec string) *stream {
 	t.Helper()
 	e := encodeAs(t, newRooms(t, Config{}), webrtc.RTPCodecCapability{MimeType: "video/" + codec, ClockRate: 90000})
 	s := &stream{Track: e.track, live: &viewer{}}
-	s.attach(s.live, egress.Format{}, nil, false)
+	s.attach(s.live, packet.Format{}, nil, false)
 	return s
 }
 
@@ -48,15 +48,15 @@ func (s *stream) frame(timestamp uint32, payloads ...[]byte) {
 }
 
 // joined returns the packets that a new viewer would receive.
-func (s *stream) joined() []*egress.Packet {
+func (s *stream) joined() []*packet.Packet {
 	v := &viewer{}
-	s.attach(v, egress.Format{}, nil, true)
+	s.attach(v, packet.Format{}, nil, true)
 	return v.packets()
 }
 
 // outline lists packets as "number@timestamp", with K for Key, M for the marker and - for
 // an empty payload.
-func outline(packets []*egress.Packet) string {
+func outline(packets []*packet.Packet) string {
 	var words []string
 	for _, p := range packets {
 		flag := func(set bool, letter string) string { return map[bool]string{true: letter}[set] }

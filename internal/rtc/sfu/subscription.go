@@ -6,6 +6,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
@@ -16,7 +17,7 @@ type output = Output
 // Its functions must not block or call into this package.
 type Sink struct {
 	Stream *egress.Stream
-	Format func(webrtc.RTPCodecCapability) (egress.Format, bool)
+	Format func(webrtc.RTPCodecCapability) (packet.Format, bool)
 	// LacksProfile, if not nil, reports whether the offer lacks the H264 profile of a codec
 	// that Format accepts.
 	LacksProfile func(webrtc.RTPCodecCapability) bool
@@ -89,7 +90,7 @@ type Subscription struct {
 // sink is the state of one kind of a subscription's media.
 type sink struct {
 	out          output // nil if the viewer does not want this kind
-	format       func(webrtc.RTPCodecCapability) (egress.Format, bool)
+	format       func(webrtc.RTPCodecCapability) (packet.Format, bool)
 	lacksProfile func(webrtc.RTPCodecCapability) bool // may be nil
 	track        *Track                               // the track last chosen
 	bound        bool                                 // out is attached to track; false if the viewer cannot decode it
@@ -227,8 +228,8 @@ func (s *Subscription) Start(audio, video *Sink) {
 // StartOutputs is like Start for a viewer of another protocol than WebRTC, which receives the
 // best layer whose MIME type it accepts. accepts must not block or call into this package.
 func (s *Subscription) StartOutputs(audio, video Output, accepts func(mimeType string) bool) {
-	format := func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
-		return egress.Format{ClockRate: c.ClockRate}, accepts(c.MimeType)
+	format := func(c webrtc.RTPCodecCapability) (packet.Format, bool) {
+		return packet.Format{ClockRate: c.ClockRate}, accepts(c.MimeType)
 	}
 	s.start([kinds]sink{{out: audio, format: format}, {out: video, format: format}})
 }

@@ -2,7 +2,7 @@ package sfu
 
 import (
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // layerPosition identifies the layer of scalable video (SVC) that a packet belongs to.
@@ -46,7 +46,7 @@ func exceedsLimit(layer, limit int) bool { return limit != 0 && layer >= limit }
 
 // filter reports whether to drop p, and whether p is the last packet of its frame that
 // the viewer receives.
-func (r *layerFilter) filter(p *egress.Packet, at layerPosition) (drop, last bool) {
+func (r *layerFilter) filter(p *packet.Packet, at layerPosition) (drop, last bool) {
 	if p.Timestamp != r.timestamp || p.Key {
 		r.timestamp = p.Timestamp
 		if p.Key || isStricter(r.wanted.spatial, r.current.spatial) {
@@ -106,13 +106,13 @@ func (t *Track) recordLayers(at layerPosition, size int) {
 // created once, on first use.
 type variants struct {
 	slab    *slab
-	skipped *egress.Packet // see skip
-	ending  *egress.Packet // see end
+	skipped *packet.Packet // see skip
+	ending  *packet.Packet // see end
 }
 
 // skip returns an empty placeholder for p, which viewers skip without a sequence number
 // gap.
-func (v *variants) skip(p *egress.Packet) *egress.Packet {
+func (v *variants) skip(p *packet.Packet) *packet.Packet {
 	if v.skipped == nil {
 		v.skipped = v.slab.packet()
 		v.skipped.Seq, v.skipped.Timestamp, v.skipped.Arrived = p.Seq, p.Timestamp, p.Arrived
@@ -122,7 +122,7 @@ func (v *variants) skip(p *egress.Packet) *egress.Packet {
 
 // end returns a copy of p with the marker bit, which belongs on the last packet of a
 // picture (RFC 9628 section 4.1).
-func (v *variants) end(p *egress.Packet) *egress.Packet {
+func (v *variants) end(p *packet.Packet) *packet.Packet {
 	if v.ending == nil {
 		v.ending = v.slab.packet()
 		p.CopyTo(v.ending)
@@ -133,7 +133,7 @@ func (v *variants) end(p *egress.Packet) *egress.Packet {
 
 // writeRestricted writes a packet to a viewer with SVC limits. The track's lock must be
 // held.
-func (t *Track) writeRestricted(v *target, p *egress.Packet, at layerPosition, variants *variants) {
+func (t *Track) writeRestricted(v *target, p *packet.Packet, at layerPosition, variants *variants) {
 	drop, last := v.filter.filter(p, at)
 	t.updateRestricted(false, v.filter.passesAll())
 	switch {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // vp9Packet returns a single-packet layer frame whose content is its layer IDs.
@@ -116,7 +116,7 @@ func TestRestrictionDoesNotAllocate(t *testing.T) {
 		track.codec = bitstream.VP9
 		for range viewers {
 			out := new(discard)
-			track.restrict(track.attach(out, egress.Format{}, nil, false), layerLimits{spatial: 1})
+			track.restrict(track.attach(out, packet.Format{}, nil, false), layerLimits{spatial: 1})
 		}
 		now, seq := time.Now(), uint16(0)
 		lower, upper := datagram(0, 0, vp9Packet(0, 0, true, false)), datagram(0, 0, vp9Packet(1, 0, false, false))

@@ -3,13 +3,13 @@ package sfu
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // target is a viewer of a track.
 type target struct {
 	out    output
-	format egress.Format
+	format packet.Format
 	// backlogDeferred is set if the cached GOP was not sent because a new keyframe is
 	// expected shortly, or, with backlogRefused, because the node's link had no room for it.
 	backlogDeferred, backlogRefused bool
@@ -37,11 +37,11 @@ func (t *Track) addTarget(v target) *slot {
 // attach adds out as a viewer, starting at the cached keyframe. A viewer coming from
 // another layer has already seen those frames, so it waits for a new keyframe instead,
 // unless the publisher is known to respond slowly or the viewer has already waited.
-func (t *Track) attach(out output, f egress.Format, from *Track, waited bool) *slot {
+func (t *Track) attach(out output, f packet.Format, from *Track, waited bool) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := target{out: out, format: f, switched: from != nil}
-	var backlog []*egress.Packet
+	var backlog []*packet.Packet
 	if t.kind == video {
 		fast, known := t.recv.responsiveness()
 		age := t.cache.age(time.Now())
@@ -60,7 +60,7 @@ func (t *Track) attach(out output, f egress.Format, from *Track, waited bool) *s
 // join adds out, which was on another track, as a viewer starting at the keyframe that
 // has just arrived. The packets are not paced, because the viewer's link can already
 // carry them.
-func (t *Track) join(out output, f egress.Format) *slot {
+func (t *Track) join(out output, f packet.Format) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out.Join(t, f, t.cache.packets)
@@ -76,7 +76,7 @@ func (t *Track) hasFreshKeyframe(now time.Time) bool {
 
 // backlogFor returns the cached GOP, if any. If the node's link has no room for it, it returns
 // nil and has the feedback loop try again. The track's lock must be held.
-func (t *Track) backlogFor(v *target) []*egress.Packet {
+func (t *Track) backlogFor(v *target) []*packet.Packet {
 	refused := !v.switched && !t.takeBacklog()
 	v.backlogDeferred, v.backlogRefused = refused, refused
 	if !refused {

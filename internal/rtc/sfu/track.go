@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -60,7 +60,7 @@ type TrackConfig struct {
 	Codec      webrtc.RTPCodecCapability
 	SSRC       uint32
 	RID        string
-	Extensions map[uint8]egress.ExtensionKind // by the publisher's extension ID
+	Extensions map[uint8]packet.ExtensionKind // by the publisher's extension ID
 	RED        RED
 	// Derived marks a layer that a transcoder made; see Track.Derive. Set it in AddTrack
 	// for such a layer that another node relays.
@@ -75,7 +75,7 @@ type TrackConfig struct {
 	Backlog func() time.Duration
 }
 
-// Track is one incoming RTP stream of a claim; it implements egress.Source.
+// Track is one incoming RTP stream of a claim; it implements packet.Source.
 type Track struct {
 	claim  *Claim
 	cfg    TrackConfig
@@ -85,7 +85,7 @@ type Track struct {
 	codec  bitstream.Codec
 	// forwarded holds the header extensions that are forwarded to viewers, indexed by
 	// the publisher's ID.
-	forwarded [256]egress.ExtensionKind
+	forwarded [256]packet.ExtensionKind
 
 	account   *memory.Account // for the ring and the cache
 	ring      ring
@@ -156,15 +156,15 @@ type Track struct {
 	restricted int
 }
 
-var _ egress.Source = (*Track)(nil)
+var _ packet.Source = (*Track)(nil)
 
 func newTrack(c *Claim, cfg TrackConfig, src Source) (*Track, error) {
 	t := &Track{claim: c, cfg: cfg, src: src, serial: c.room.rooms.serials.Add(1), codec: bitstream.CodecOf(cfg.Codec.MimeType)}
 	switch cfg.Kind {
 	case "audio":
-		t.kind, t.ring.slots, t.slab.size = audio, make([]atomic.Pointer[egress.Packet], audioRing), audioSlab
+		t.kind, t.ring.slots, t.slab.size = audio, make([]atomic.Pointer[packet.Packet], audioRing), audioSlab
 	case "video":
-		t.kind, t.ring.slots, t.slab.size = video, make([]atomic.Pointer[egress.Packet], videoRing), videoSlab
+		t.kind, t.ring.slots, t.slab.size = video, make([]atomic.Pointer[packet.Packet], videoRing), videoSlab
 	default:
 		return nil, errors.New("sfu: track kind must be audio or video")
 	}
@@ -197,8 +197,8 @@ func (t *Track) SenderReport(ntp uint64, rtp uint32, arrived time.Time) {
 	}
 }
 
-// Packet implements egress.Source.
-func (t *Track) Packet(seq uint64) *egress.Packet {
+// Packet implements packet.Source.
+func (t *Track) Packet(seq uint64) *packet.Packet {
 	p := t.ring.packet(seq)
 	if p != nil || t.ring.expired(seq) {
 		t.retention.requested(p)
@@ -206,16 +206,16 @@ func (t *Track) Packet(seq uint64) *egress.Packet {
 	return p
 }
 
-// Clock implements egress.Source.
+// Clock implements packet.Source.
 func (t *Track) Clock(now time.Time) (uint32, bool) { return t.time.clock(now) }
 
-// Expected implements egress.Source.
+// Expected implements packet.Source.
 func (t *Track) Expected(now time.Time) (uint32, bool) { return t.time.expected(now) }
 
-// Timeline implements egress.Source.
+// Timeline implements packet.Source.
 func (t *Track) Timeline() any { return t.claim.timing }
 
-// RequestKeyframe implements egress.Source.
+// RequestKeyframe implements packet.Source.
 func (t *Track) RequestKeyframe() {
 	if t.kind == video && !t.muted.Load() && t.recv.requestKeyframe() {
 		t.claim.wakeFeedback()
@@ -331,11 +331,11 @@ func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 }
 
 // copy builds the packet that all viewers share, with memory from the slab.
-func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet {
+func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *packet.Packet {
 	if t.kind == audio && h.payloadType == comfortNoise {
 		h.payload = nil
 	}
-	var found [maxExtensions]egress.HeaderExtension
+	var found [maxExtensions]packet.HeaderExtension
 	n, size := 0, len(h.payload)
 	for rest := h.extension; n < len(found); {
 		id, value, next := nextExtension(h.profile, rest)
@@ -343,7 +343,7 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 			break
 		}
 		if k := t.forwarded[id]; k != 0 {
-			found[n] = egress.HeaderExtension{Kind: k, Value: value}
+			found[n] = packet.HeaderExtension{Kind: k, Value: value}
 			n, size = n+1, size+len(value)
 		}
 		rest = next
@@ -375,7 +375,7 @@ func (t *Track) isHeld(seq uint64) bool {
 }
 
 // forward stores a packet and writes it to the viewers. The track's lock must be held.
-func (t *Track) forward(p *egress.Packet) {
+func (t *Track) forward(p *packet.Packet) {
 	var at layerPosition
 	if t.kind == video {
 		at = parseLayerPosition(t.codec, p.Payload)

@@ -11,7 +11,7 @@ import (
 	"github.com/pion/rtcp"
 
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // newLiveTrack returns a live publisher that has sent keyframe 100, and one viewer.
@@ -213,9 +213,9 @@ func testParameterSetsAreRepeated(t *testing.T) {
 }
 
 func TestHeaderExtensions(t *testing.T) {
-	_, p, v := newLiveTrack(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7, Extensions: map[uint8]egress.ExtensionKind{
-		1: egress.ExtensionAudioLevel, 2: egress.ExtensionMID, 3: egress.ExtensionAbsCaptureTime,
-		4: 128, 14: egress.ExtensionTransportCC,
+	_, p, v := newLiveTrack(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7, Extensions: map[uint8]packet.ExtensionKind{
+		1: packet.ExtensionAudioLevel, 2: packet.ExtensionMID, 3: packet.ExtensionAbsCaptureTime,
+		4: 128, 14: packet.ExtensionTransportCC,
 	}})
 	b := datagram(101, 1, nil)
 	b[0] |= 0x10
@@ -228,8 +228,8 @@ func TestHeaderExtensions(t *testing.T) {
 	}
 	got := v.packets()
 	q := got[len(got)-1]
-	want := []egress.HeaderExtension{
-		{Kind: egress.ExtensionAudioLevel, Value: []byte{0x55}}, {Kind: egress.ExtensionAbsCaptureTime, Value: []byte{7, 8}},
+	want := []packet.HeaderExtension{
+		{Kind: packet.ExtensionAudioLevel, Value: []byte{0x55}}, {Kind: packet.ExtensionAbsCaptureTime, Value: []byte{7, 8}},
 	}
 	if string(q.Payload) != "opus" || len(q.Extensions) != 2 {
 		t.Fatalf("got %+v", q)
@@ -374,7 +374,7 @@ func TestFanOutDoesNotAllocate(t *testing.T) {
 	for _, viewers := range []int{0, 100} {
 		track, claim := newDirectTrack(t)
 		for range viewers {
-			track.attach(&discard{}, egress.Format{}, nil, false)
+			track.attach(&discard{}, packet.Format{}, nil, false)
 		}
 		b := datagram(1, 1, make([]byte, 1100))
 		copy(b[12:], vp8Delta)
@@ -396,7 +396,7 @@ func TestFanOutDoesNotAllocate(t *testing.T) {
 func BenchmarkFanOut(b *testing.B) {
 	track, claim := newDirectTrack(b)
 	for range 1000 {
-		track.attach(&discard{}, egress.Format{}, nil, false)
+		track.attach(&discard{}, packet.Format{}, nil, false)
 	}
 	packet := datagram(1, 1, make([]byte, 1100))
 	copy(packet[12:], vp8Delta)
@@ -434,11 +434,11 @@ func newDirectTrack(t testing.TB) (*Track, *Claim) {
 // distinct addresses.
 type discard struct{ _ byte }
 
-func (*discard) Bind(egress.Source, egress.Format, []*egress.Packet) {}
-func (*discard) Write(*egress.Packet)                                {}
-func (*discard) Unbind(egress.Source)                                {}
+func (*discard) Bind(packet.Source, packet.Format, []*packet.Packet) {}
+func (*discard) Write(*packet.Packet)                                {}
+func (*discard) Unbind(packet.Source)                                {}
 func (*discard) Hold()                                               {}
-func (*discard) Join(egress.Source, egress.Format, []*egress.Packet) {}
+func (*discard) Join(packet.Source, packet.Format, []*packet.Packet) {}
 
 // FuzzTrack checks that no sequence of datagrams makes a track panic, misorder its
 // cache, or reuse a sequence number.
@@ -451,14 +451,14 @@ func FuzzTrack(f *testing.F) {
 		track.codec = bitstream.Codec(c % 6)
 		track.params.codec, track.scanner.Codec = track.codec, track.codec
 		v := &viewer{}
-		track.attach(v, egress.Format{}, nil, false)
+		track.attach(v, packet.Format{}, nil, false)
 		now := time.Now()
 		for ; len(b) >= 3; b = b[3:] {
 			now = now.Add(time.Millisecond)
 			track.receive(datagram(binary.BigEndian.Uint16(b), uint32(b[2]), b[2:]), now)
 			track.receive(b, now)
 		}
-		seen := make(map[uint64]*egress.Packet)
+		seen := make(map[uint64]*packet.Packet)
 		for _, p := range v.packets() {
 			if seen[p.Seq] != nil || p.Seq < 1<<16 {
 				t.Fatalf("number %d twice, or too small", p.Seq)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -14,11 +14,11 @@ const (
 	// buffer and goroutine, and the unused parts of its slabs.
 	trackOverhead = 64 << 10
 	// storedOverhead is what a stored packet takes besides its payload.
-	storedOverhead = int(unsafe.Sizeof(egress.Packet{}) + unsafe.Sizeof(uintptr(0)))
+	storedOverhead = int(unsafe.Sizeof(packet.Packet{}) + unsafe.Sizeof(uintptr(0)))
 )
 
 // packetSize returns the bytes of a stored packet, or 0 for nil.
-func packetSize(p *egress.Packet) int {
+func packetSize(p *packet.Packet) int {
 	if p == nil {
 		return 0
 	}

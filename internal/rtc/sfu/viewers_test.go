@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Viewers of the program count towards the publication that is the program.
@@ -201,7 +201,7 @@ func TestTargetSlots(t *testing.T) {
 		switch i := random.IntN(len(all) + 1); {
 		case i == len(all) || random.IntN(3) == 0:
 			v := &attachment{out: &viewer{}}
-			v.at = track.attach(v.out, egress.Format{}, nil, false)
+			v.at = track.attach(v.out, packet.Format{}, nil, false)
 			all = append(all, v)
 		case random.IntN(2) == 0:
 			v := all[i]

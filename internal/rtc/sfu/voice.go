@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // Loudness is in dB above the lowest audio level of RFC 6464, which is -127 dBov.
@@ -56,7 +56,7 @@ type voiceMeter struct {
 
 // observe processes a packet. It reports whether speech begins with it, or the track has
 // just shown whether it has levels.
-func (v *voiceMeter) observe(p *egress.Packet, clockRate uint32, at time.Duration) (news bool) {
+func (v *voiceMeter) observe(p *packet.Packet, clockRate uint32, at time.Duration) (news bool) {
 	if p.Seq <= v.seq {
 		return false // late
 	}
@@ -103,9 +103,9 @@ func (v *voiceMeter) observe(p *egress.Packet, clockRate uint32, at time.Duratio
 }
 
 // loudnessOf returns the loudness in a packet's header, or false if it has none.
-func loudnessOf(p *egress.Packet) (int, bool) {
+func loudnessOf(p *packet.Packet) (int, bool) {
 	for _, e := range p.Extensions {
-		if e.Kind == egress.ExtensionAudioLevel && len(e.Value) > 0 {
+		if e.Kind == packet.ExtensionAudioLevel && len(e.Value) > 0 {
 			return maxLoudness - int(e.Value[0]&0x7f), true // the voice activity bit is optional
 		}
 	}
@@ -151,7 +151,7 @@ func (rs *Rooms) voiceTime(now time.Time) time.Duration { return time.Duration(1
 
 // observeVoice passes an audio packet to the meter. It reports whether feedbackLoop must
 // rank the room's speakers. It runs on the read goroutine.
-func (t *Track) observeVoice(p *egress.Packet, now time.Time) bool {
+func (t *Track) observeVoice(p *packet.Packet, now time.Time) bool {
 	if !t.voice.observe(p, t.cfg.Codec.ClockRate, t.rooms().voiceTime(now)) || !t.claim.room.speakers.wanted.Load() {
 		return false
 	}
@@ -161,10 +161,10 @@ func (t *Track) observeVoice(p *egress.Packet, now time.Time) bool {
 
 // joinAtOnset adds out as a viewer of an audio track. If speech has just begun, it starts one
 // packet before that, because a receiver may discard the first packet of a new source.
-func (t *Track) joinAtOnset(out output, f egress.Format, now time.Time) *slot {
+func (t *Track) joinAtOnset(out output, f packet.Format, now time.Time) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var packets []*egress.Packet
+	var packets []*packet.Packet
 	if onset := t.voice.onset.Load(); onset > 1 && !t.muted.Load() {
 		if p := t.ring.packet(onset); p != nil && now.Sub(p.Arrived) <= maxPreroll {
 			for seq := max(onset-1, t.lastMutedSeq+1); seq <= t.newest; seq++ {

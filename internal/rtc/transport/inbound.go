@@ -12,7 +12,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
@@ -80,7 +80,7 @@ type inboundSection struct {
 	kind           string
 	codec          negotiate.Codec
 	redPayloadType uint8 // 0 if RED was not negotiated
-	extensions     map[uint8]egress.ExtensionKind
+	extensions     map[uint8]packet.ExtensionKind
 	layers         []*inboundLayer // a single layer without a rid if simulcast was not negotiated
 	// IDs of the header extensions that identify a packet's layer; 0 if not negotiated.
 	ridID, repairedID uint8
@@ -152,7 +152,7 @@ func (in *inbound) setExtensions(extensions [][]negotiate.Extension, transportCC
 				}
 			default:
 			}
-			if e.Kind == egress.ExtensionTransportCC && transportCC {
+			if e.Kind == packet.ExtensionTransportCC && transportCC {
 				in.twccID = e.ID // the same in all sections (RFC 8843 section 9.2)
 				in.twcc = twcc.NewRecorder(randomSSRC())
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
@@ -41,11 +41,11 @@ func videoInbound(layers ...inboundLayer) (*inbound, *recorder) {
 		PayloadType: 96, RTXPayloadType: 97,
 		MimeType: webrtc.MimeTypeVP8, ClockRate: 90000,
 	}
-	s.extensions = make(map[uint8]egress.ExtensionKind)
+	s.extensions = make(map[uint8]packet.ExtensionKind)
 	r := &recorder{}
 	in := newInbound(r, []*inboundSection{&s})
 	in.setExtensions([][]negotiate.Extension{{
-		{ID: 3, Kind: egress.ExtensionTransportCC},
+		{ID: 3, Kind: packet.ExtensionTransportCC},
 		{ID: 4, Kind: negotiate.ExtensionRID},
 		{ID: 5, Kind: negotiate.ExtensionRepairedRID},
 	}}, true)

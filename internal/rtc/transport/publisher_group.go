@@ -8,7 +8,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
@@ -117,7 +117,7 @@ func sectionsOf(o *negotiate.Offer, plan *negotiate.IngestPlan) []*inboundSectio
 			kind:           negotiate.MediaKind(c.RTPCodecCapability),
 			codec:          c,
 			redPayloadType: c.REDPayloadType(),
-			extensions:     make(map[uint8]egress.ExtensionKind),
+			extensions:     make(map[uint8]packet.ExtensionKind),
 		}
 		// SSRCs announced together with rids are ignored; the rid identifies the layer
 		// (RFC 8853 section 5.5).

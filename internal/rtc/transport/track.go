@@ -10,7 +10,7 @@ import (
 	"github.com/pion/transport/v5/packetio"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // IncomingTrack is one RTP stream of a publisher.
@@ -19,7 +19,7 @@ type IncomingTrack struct {
 	Codec      webrtc.RTPCodecCapability
 	SSRC       uint32
 	RID        string
-	Extensions map[uint8]egress.ExtensionKind
+	Extensions map[uint8]packet.ExtensionKind
 	// PayloadType is the codec's payload type. If REDPayloadType is not 0, any packet
 	// may use that instead (RFC 2198).
 	PayloadType, REDPayloadType uint8

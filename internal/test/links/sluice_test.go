@@ -14,6 +14,7 @@ import (
 	"github.com/pion/srtp/v3"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
@@ -71,13 +72,13 @@ func newSluice(w *world) server {
 // join sets up a viewer as package whep does with the latency auto.
 func (s *sluice) join() {
 	c := s.w.client
-	audio, opus := egress.StreamConfig{Kind: "audio", SSRC: audioSSRC}, egress.Format{PayloadType: opusType, ClockRate: 48000}
-	video := egress.StreamConfig{Kind: "video", SSRC: videoSSRC, RTXSSRC: rtxSSRC, Extensions: map[egress.ExtensionKind]uint8{}}
+	audio, opus := egress.StreamConfig{Kind: "audio", SSRC: audioSSRC}, packet.Format{PayloadType: opusType, ClockRate: 48000}
+	video := egress.StreamConfig{Kind: "video", SSRC: videoSSRC, RTXSSRC: rtxSSRC, Extensions: map[packet.ExtensionKind]uint8{}}
 	if c.transportFeedback {
-		video.Extensions[egress.ExtensionTransportCC] = transportID
+		video.Extensions[packet.ExtensionTransportCC] = transportID
 	}
 	if c.playoutDelay {
-		video.Extensions[egress.ExtensionPlayoutDelay] = playoutID
+		video.Extensions[packet.ExtensionPlayoutDelay] = playoutID
 	}
 	if c.redundancy {
 		opus.REDPayloadType = redType
@@ -90,10 +91,10 @@ func (s *sluice) join() {
 		s.viewer.Stream("video").RetimeStart()
 		s.viewer.Stream("video").AdaptPlayoutDelay()
 	}
-	sink := func(kind string, f egress.Format) *sfu.Sink {
-		return &sfu.Sink{Stream: s.viewer.Stream(kind), Format: func(webrtc.RTPCodecCapability) (egress.Format, bool) { return f, true }}
+	sink := func(kind string, f packet.Format) *sfu.Sink {
+		return &sfu.Sink{Stream: s.viewer.Stream(kind), Format: func(webrtc.RTPCodecCapability) (packet.Format, bool) { return f, true }}
 	}
-	vp8 := egress.Format{PayloadType: videoType, RTXPayloadType: rtxType, ClockRate: 90000, NACK: true}
+	vp8 := packet.Format{PayloadType: videoType, RTXPayloadType: rtxType, ClockRate: 90000, NACK: true}
 	if c == gstreamer { // see whep.freezesWithRTX
 		vp8.RTXPayloadType = 0
 	}

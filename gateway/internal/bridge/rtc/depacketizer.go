@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/media/frames"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // How long frames wait for a lost packet. Players conceal lost audio, but not late audio.
@@ -52,11 +52,11 @@ func (d *depacketizer) push(p *rtp.Packet, codec webrtc.RTPCodecCapability, colo
 		d.assembler, d.mimeType, d.format, d.clock = assembler, codec.MimeType, nil, next
 	}
 	if d.assembler != nil {
-		packet := &egress.Packet{Seq: seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: arrived}
+		shared := &packet.Packet{Seq: seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: arrived}
 		if color != nil {
-			packet.Extensions = []egress.HeaderExtension{{Kind: egress.ExtensionColorSpace, Value: color}}
+			shared.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionColorSpace, Value: color}}
 		}
-		d.assembler.Push(packet)
+		d.assembler.Push(shared)
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ func interleave(channel byte, p interface{ Marshal() ([]byte, error) }) string {
 	return string(append([]byte{'$', channel, byte(len(b) >> 8), byte(len(b))}, b...))
 }
 
-func packet(channel byte, seq uint16, timestamp uint32, payload string) string {
+func rtpPacket(channel byte, seq uint16, timestamp uint32, payload string) string {
 	b, _ := hex.DecodeString(payload)
 	return interleave(channel, &rtp.Packet{Version: 2, Marker: true, PayloadType: 96, SequenceNumber: seq, Timestamp: timestamp, Payload: b})
 }
@@ -102,69 +102,69 @@ var (
 
 var streams = map[string]struct{ input, want string }{
 	"start codes in a packet": {
-		setup(section("video", "H264/90000", "")) + packet(0, 1, 0, sps+"00000001"+pps+"000000016588") + packet(0, 2, 3600, "419a"),
+		setup(section("video", "H264/90000", "")) + rtpPacket(0, 1, 0, sps+"00000001"+pps+"000000016588") + rtpPacket(0, 2, 3600, "419a"),
 		"H264 0s " + keyframe + ",H264 40ms 00000002419a",
 	},
 	"start codes in the SDP, and a loss": {
 		setup(section("video", "H264/90000", "sprop-parameter-sets=AAAAAWdC4B/aCjZA,AAAAAWjOPIA=")) +
-			packet(0, 1, 0, "6588") + packet(0, 3, 7200, "419a") + packet(0, 4, 9000, "6588"),
+			rtpPacket(0, 1, 0, "6588") + rtpPacket(0, 3, 7200, "419a") + rtpPacket(0, 4, 9000, "6588"),
 		"H264 0s " + keyframe + ",H264 100ms " + keyframe,
 	},
 	"marked parameter sets": {
-		setup(section("video", "H264/90000", "")) + packet(0, 1, 0, "419a") + packet(0, 2, 3600, sps) + packet(0, 3, 3600, pps) + packet(0, 4, 3600, "6588"),
+		setup(section("video", "H264/90000", "")) + rtpPacket(0, 1, 0, "419a") + rtpPacket(0, 2, 3600, sps) + rtpPacket(0, 3, 3600, pps) + rtpPacket(0, 4, 3600, "6588"),
 		"H264 40ms " + keyframe,
 	},
 	"another payload type between frames": {
-		setup(section("video", "H264/90000", "sprop-parameter-sets=Z0LgH9oKNkA=,aM48gA==")) + packet(0, 1, 0, "6588") +
+		setup(section("video", "H264/90000", "sprop-parameter-sets=Z0LgH9oKNkA=,aM48gA==")) + rtpPacket(0, 1, 0, "6588") +
 			interleave(0, &rtp.Packet{Version: 2, PayloadType: 112, SequenceNumber: 2}) +
-			interleave(0, &rtp.Packet{Version: 2, PayloadType: 113, SequenceNumber: 3, SSRC: 1}) + packet(0, 3, 3600, "419a"),
+			interleave(0, &rtp.Packet{Version: 2, PayloadType: 113, SequenceNumber: 3, SSRC: 1}) + rtpPacket(0, 3, 3600, "419a"),
 		"H264 0s " + keyframe + ",H264 40ms 00000002419a",
 	},
 	"back channel, metadata and an unsupported alternative": {
 		setup(section("application", "vnd.onvif.metadata/90000", "")+section("audio", "PCMU/8000", "")+"a=sendonly\n"+section("audio", "GSM/8000", "")+pcma) +
-			packet(0, 1, 0, "01"),
+			rtpPacket(0, 1, 0, "01"),
 		"PCMA 0s 01",
 	},
 	"untidy responses": {
-		strings.NewReplacer("\r\n", " \n", "200 OK", "200").Replace(setup(pcma)) + "\r\n" + packet(0, 1, 0, "01"), "PCMA 0s 01",
+		strings.NewReplacer("\r\n", " \n", "200 OK", "200").Replace(setup(pcma)) + "\r\n" + rtpPacket(0, 1, 0, "01"), "PCMA 0s 01",
 	},
 	"ADTS with another rate than the SDP": {
-		setup(aacSection) + packet(0, 1, 0, "fff16c40011ffc07fff16c40011ffc08"), "AAC 0s 07,AAC 128ms 08",
+		setup(aacSection) + rtpPacket(0, 1, 0, "fff16c40011ffc07fff16c40011ffc08"), "AAC 0s 07,AAC 128ms 08",
 	},
-	"all sendonly":            {setup(pcma+"a=sendonly\n") + packet(0, 1, 0, "01"), "PCMA 0s 01"},
-	"G.711 at 16 kHz":         {setup(section("audio", "PCMA/16000", "")) + packet(0, 1, 0, "01"), "PCMA 0s 01"},
-	"L8":                      {setup(section("audio", "L8/8000", "")) + packet(0, 1, 0, "0081"), "L16 0s 80000100"},
-	"L24":                     {setup(section("audio", "L24/48000", "")) + packet(0, 1, 0, "01020304050607"), "L16 0s 01020405"},
-	"G.726":                   {setup(section("audio", "G726-32/8000", "")) + packet(0, 1, 0, "1234"), "G726-32 0s 2143"},
-	"AAC without parameters":  {setup(section("audio", "MPEG4-GENERIC/16000", "")) + packet(0, 1, 0, "0010000801"), "AAC 0s 01"},
-	"BYE":                     {setup(pcma) + interleave(1, &rtcp.Goodbye{}) + packet(0, 1, 0, "01"), ""},
-	"two frames of AAC":       {setup(aacSection) + packet(0, 1, 0, "002000080010010203"), "AAC 0s 01,AAC 64ms 0203"},
-	"fragments of AAC":        {setup(aacSection) + packet(0, 1, 0, "0010001001") + packet(0, 2, 0, "0010001002"), "AAC 0s 0102"},
-	"AAC with ADTS":           {setup(aacSection) + packet(0, 1, 0, "00100040fff16040011ffc07"), "AAC 0s 07"},
-	"ADTS without AU headers": {setup(aacSection) + packet(0, 1, 0, "fff16040011ffc07"), "AAC 0s 07"},
+	"all sendonly":            {setup(pcma+"a=sendonly\n") + rtpPacket(0, 1, 0, "01"), "PCMA 0s 01"},
+	"G.711 at 16 kHz":         {setup(section("audio", "PCMA/16000", "")) + rtpPacket(0, 1, 0, "01"), "PCMA 0s 01"},
+	"L8":                      {setup(section("audio", "L8/8000", "")) + rtpPacket(0, 1, 0, "0081"), "L16 0s 80000100"},
+	"L24":                     {setup(section("audio", "L24/48000", "")) + rtpPacket(0, 1, 0, "01020304050607"), "L16 0s 01020405"},
+	"G.726":                   {setup(section("audio", "G726-32/8000", "")) + rtpPacket(0, 1, 0, "1234"), "G726-32 0s 2143"},
+	"AAC without parameters":  {setup(section("audio", "MPEG4-GENERIC/16000", "")) + rtpPacket(0, 1, 0, "0010000801"), "AAC 0s 01"},
+	"BYE":                     {setup(pcma) + interleave(1, &rtcp.Goodbye{}) + rtpPacket(0, 1, 0, "01"), ""},
+	"two frames of AAC":       {setup(aacSection) + rtpPacket(0, 1, 0, "002000080010010203"), "AAC 0s 01,AAC 64ms 0203"},
+	"fragments of AAC":        {setup(aacSection) + rtpPacket(0, 1, 0, "0010001001") + rtpPacket(0, 2, 0, "0010001002"), "AAC 0s 0102"},
+	"AAC with ADTS":           {setup(aacSection) + rtpPacket(0, 1, 0, "00100040fff16040011ffc07"), "AAC 0s 07"},
+	"ADTS without AU headers": {setup(aacSection) + rtpPacket(0, 1, 0, "fff16040011ffc07"), "AAC 0s 07"},
 	"ADTS with a checksum": {
-		setup(aacSection) + packet(0, 1, 0, "00100050fff06040015ffcabcd07") + packet(0, 2, 1024, "fff06040015ffcabcd08"), "AAC 0s 07,AAC 64ms 08",
+		setup(aacSection) + rtpPacket(0, 1, 0, "00100050fff06040015ffcabcd07") + rtpPacket(0, 2, 1024, "fff06040015ffcabcd08"), "AAC 0s 07,AAC 64ms 08",
 	},
 	"audio changes to another announced type": {
-		setup(strings.Replace(pcma, "AVP 96", "AVP 96 0", 1)) + packet(0, 1, 0, "01") +
+		setup(strings.Replace(pcma, "AVP 96", "AVP 96 0", 1)) + rtpPacket(0, 1, 0, "01") +
 			strings.Repeat(interleave(0, &rtp.Packet{Version: 2, Payload: []byte{2}}), audioTypeRun),
 		"PCMA 0s 01,PCMU 0s 02",
 	},
-	"LATM": {setup(section("audio", "MP4A-LATM/48000/2", "cpresent=0;config=400023203fc0")) + packet(0, 1, 0, "020102"), "AAC 0s 0102"},
+	"LATM": {setup(section("audio", "MP4A-LATM/48000/2", "cpresent=0;config=400023203fc0")) + rtpPacket(0, 1, 0, "020102"), "AAC 0s 0102"},
 	"MP3 at 24 kHz": {
-		setup(section("audio", "MPA/90000", "")) + packet(0, 1, 0, "00000000"+mp3Frame+mp3Frame),
+		setup(section("audio", "MPA/90000", "")) + rtpPacket(0, 1, 0, "00000000"+mp3Frame+mp3Frame),
 		"MP3 0s " + mp3Frame + ",MP3 24ms " + mp3Frame,
 	},
 	"reports first": {
-		twoTracks + report(1, 0) + report(3, 3*time.Second) + packet(0, 1, 0, "01") + packet(2, 1, 0, "01"),
+		twoTracks + report(1, 0) + report(3, 3*time.Second) + rtpPacket(0, 1, 0, "01") + rtpPacket(2, 1, 0, "01"),
 		"JPEG 0s ,PCMA 3s 01",
 	},
 	"wrong reports": {
-		twoTracks + report(1, 0) + report(3, time.Hour) + packet(0, 1, 0, "01") + packet(2, 1, 0, "01"),
+		twoTracks + report(1, 0) + report(3, time.Hour) + rtpPacket(0, 1, 0, "01") + rtpPacket(2, 1, 0, "01"),
 		"JPEG 0s ,PCMA 0s 01",
 	},
 	"reports move the video, not the audio": {
-		twoTracks + packet(0, 1, 0, "01") + packet(2, 1, 0, "01") + report(1, time.Second/8) + report(3, 0) + packet(2, 2, 800, "02") + packet(0, 2, 18000, "03"),
+		twoTracks + rtpPacket(0, 1, 0, "01") + rtpPacket(2, 1, 0, "01") + report(1, time.Second/8) + report(3, 0) + rtpPacket(2, 2, 800, "02") + rtpPacket(0, 2, 18000, "03"),
 		"JPEG 0s ,PCMA 0s 01,PCMA 100ms 02,JPEG 325ms ",
 	},
 }
@@ -189,7 +189,7 @@ func TestTransportStream(t *testing.T) {
 	input, want := setup(section("video", "MP2T/90000", "")), frametest.Clip(5)
 	for i, f := range want {
 		b, _ := muxer.Mux(f)
-		input += packet(0, uint16(i), 0, hex.EncodeToString(b))
+		input += rtpPacket(0, uint16(i), 0, hex.EncodeToString(b))
 	}
 	got, _ := (&script{inputs: []string{input}}).pull(t.Context(), "rtsp")
 	frametest.Want(t, got, want)
@@ -266,7 +266,7 @@ func TestMalformed(t *testing.T) {
 		"large body":      "RTSP/1.0 200 marker\r\nContent-Length: 999999999\r\n\r\n",
 		"invalid SDP":     setup("marker\n"),
 		"invalid control": setup(pcma + "a=control:%marker\n"),
-		"large frame":     setup(section("video", "VP8/90000", "")) + strings.Repeat(packet(0, 1, 0, strings.Repeat("00", 60000)), 140),
+		"large frame":     setup(section("video", "VP8/90000", "")) + strings.Repeat(rtpPacket(0, 1, 0, strings.Repeat("00", 60000)), 140),
 	} {
 		_, err := (&script{inputs: slices.Repeat([]string{input}, 10)}).pull(t.Context(), "rtsp")
 		if !errors.Is(err, bridge.ErrMalformed) || strings.Contains(err.Error(), "marker") {
@@ -281,7 +281,7 @@ func FuzzPull(f *testing.F) {
 	}
 	f.Add(moved("/other"))
 	f.Add(digestChallenge + setup(pcma))
-	f.Add(setup(section("audio", "MP4A-LATM/90000", "")) + packet(0, 1, 0, "200011901fe00808"))
+	f.Add(setup(section("audio", "MP4A-LATM/90000", "")) + rtpPacket(0, 1, 0, "200011901fe00808"))
 	f.Fuzz(func(t *testing.T, input string) {
 		all, err := (&script{inputs: []string{input}}).pull(t.Context(), "rtsp")
 		if strings.Contains(err.Error(), "marker") {

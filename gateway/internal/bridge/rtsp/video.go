@@ -18,10 +18,10 @@ import (
 	"github.com/sluicemedia/sluice/internal/media/bitstream"
 	"github.com/sluicemedia/sluice/internal/media/frames"
 	"github.com/sluicemedia/sluice/internal/media/nalu"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
-// firstSeq is the lowest Seq that an egress.Packet may have.
+// firstSeq is the lowest Seq that a packet.Packet may have.
 const firstSeq = 1 << 16
 
 // video depacketizes the video codecs of WebRTC. After a loss it resumes at a keyframe.
@@ -101,7 +101,7 @@ func (v *video) push(p *rtp.Packet, emit emitter) {
 		} else if v.hasFrame && timestamp == v.lastFrame && v.precedesPicture(payload) {
 			timestamp++ // it belongs to the next picture
 		}
-		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: timestamp, Marker: marker, Payload: payload, Arrived: now})
+		v.assembler.Push(&packet.Packet{Seq: v.seq, Timestamp: timestamp, Marker: marker, Payload: payload, Arrived: now})
 		for u, ok := v.assembler.Next(now); ok; u, ok = v.assembler.Next(now) {
 			if u.Data != nil {
 				emit(uint32(u.Time), bridge.Frame{Format: v.format, Key: u.Key, Data: u.Data})

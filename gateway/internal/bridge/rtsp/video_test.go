@@ -37,13 +37,13 @@ func TestNALUnitsSurvive(t *testing.T) {
 		input := setup(section("video", c.codec+"/90000", ""))
 		payloads := strings.Fields(c.payloads)
 		for i, payload := range payloads {
-			p := []byte(packet(0, uint16(1+i), 0, payload))
+			p := []byte(rtpPacket(0, uint16(1+i), 0, payload))
 			if i < len(payloads)-1 {
 				p[5] &^= 0x80 // the marker, after the header of the interleaved frame
 			}
 			input += string(p)
 		}
-		input += packet(0, uint16(1+len(payloads)), 3600, map[string]string{"H264": "419a", "H265": "0201d008"}[c.codec])
+		input += rtpPacket(0, uint16(1+len(payloads)), 3600, map[string]string{"H264": "419a", "H265": "0201d008"}[c.codec])
 		all, err := (&script{inputs: []string{input}}).pull(t.Context(), "rtsp")
 		if len(all) != 2 {
 			t.Errorf("%s: got %d frames and %v, want 2", name, len(all), err)

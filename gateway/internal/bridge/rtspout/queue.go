@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 
 // queuedPacket is a shared packet with a viewer's header fields.
 type queuedPacket struct {
-	packet    *egress.Packet
+	packet    *packet.Packet
 	since     time.Time
 	timestamp uint32
 	sequence  uint16

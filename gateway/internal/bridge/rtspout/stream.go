@@ -11,7 +11,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 const (
@@ -36,9 +36,9 @@ type stream struct {
 	queued        chan<- struct{}
 
 	mu         sync.Mutex       // guards the fields below; taken under the track's lock
-	source     egress.Source    // nil while unbound
+	source     packet.Source    // nil while unbound
 	next       uint64           // the source's next packet; 0 until the stream can begin
-	held       []*egress.Packet // those after a gap, in order
+	held       []*packet.Packet // those after a gap, in order
 	sequence   uint16           // of the last queued packet
 	timeline   timeline
 	queue      queue
@@ -68,7 +68,7 @@ func (s *stream) control() string { return controlPrefix + s.kind }
 
 func (s *stream) carries(mimeType string) bool { return strings.EqualFold(s.codec.MimeType, mimeType) }
 
-func (s *stream) Bind(src egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (s *stream) Bind(src packet.Source, _ packet.Format, backlog []*packet.Packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.source, s.next, s.held = src, 0, nil
@@ -81,11 +81,11 @@ func (s *stream) Bind(src egress.Source, _ egress.Format, backlog []*egress.Pack
 	}
 }
 
-func (s *stream) Join(src egress.Source, f egress.Format, packets []*egress.Packet) {
+func (s *stream) Join(src packet.Source, f packet.Format, packets []*packet.Packet) {
 	s.Bind(src, f, packets)
 }
 
-func (s *stream) Write(p *egress.Packet) {
+func (s *stream) Write(p *packet.Packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.add(p, time.Now())
@@ -94,7 +94,7 @@ func (s *stream) Write(p *egress.Packet) {
 // Hold does nothing, because the queued packets predate the mute.
 func (*stream) Hold() {}
 
-func (s *stream) Unbind(src egress.Source) {
+func (s *stream) Unbind(src packet.Source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.source == src {
@@ -110,11 +110,11 @@ func (s *stream) hasBegun() bool {
 	return s.next != 0
 }
 
-func (s *stream) canStartAt(p *egress.Packet) bool {
+func (s *stream) canStartAt(p *packet.Packet) bool {
 	return len(p.Payload) > 0 && (p.Key || s.kind == "audio")
 }
 
-func (s *stream) add(p *egress.Packet, now time.Time) {
+func (s *stream) add(p *packet.Packet, now time.Time) {
 	if s.next == 0 {
 		if s.source == nil || !s.canStartAt(p) {
 			return
@@ -122,7 +122,7 @@ func (s *stream) add(p *egress.Packet, now time.Time) {
 		s.timeline.begin(s.source, p.Timestamp, now)
 		s.next, s.reported = p.Seq, time.Time{}
 	}
-	at, found := slices.BinarySearchFunc(s.held, p.Seq, func(q *egress.Packet, seq uint64) int { return cmp.Compare(q.Seq, seq) })
+	at, found := slices.BinarySearchFunc(s.held, p.Seq, func(q *packet.Packet, seq uint64) int { return cmp.Compare(q.Seq, seq) })
 	if !found && p.Seq >= s.next {
 		s.held = slices.Insert(s.held, at, p)
 		s.release(now)

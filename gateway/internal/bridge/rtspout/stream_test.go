@@ -10,13 +10,13 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/test/testledger"
 )
 
 // source has a clock of 1000 Hz.
 type source struct {
-	egress.Source
+	packet.Source
 	zero     time.Time
 	requests int
 }
@@ -26,14 +26,14 @@ func (s *source) Clock(now time.Time) (uint32, bool) {
 }
 func (s *source) RequestKeyframe() { s.requests++ }
 
-func packet(seq uint64, timestamp uint32, key bool) *egress.Packet {
-	return &egress.Packet{Seq: seq, Timestamp: timestamp, Key: key, Payload: []byte{1}, Arrived: time.Now()}
+func rtpPacket(seq uint64, timestamp uint32, key bool) *packet.Packet {
+	return &packet.Packet{Seq: seq, Timestamp: timestamp, Key: key, Payload: []byte{1}, Arrived: time.Now()}
 }
 
 func newVideo() (*stream, *source) {
 	s, src := newStreams([]webrtc.RTPCodecCapability{{MimeType: "video/VP8", ClockRate: 1000}}, nil)[0], &source{zero: time.Now()}
 	s.channels = &[2]int{0, 1}
-	s.Bind(src, egress.Format{}, []*egress.Packet{packet(10, 0, true)})
+	s.Bind(src, packet.Format{}, []*packet.Packet{rtpPacket(10, 0, true)})
 	return s, src
 }
 
@@ -61,13 +61,13 @@ func wantQueue(t *testing.T, s *stream, want string) {
 func TestReorderingAndLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, src := newVideo()
-		for _, p := range []*egress.Packet{packet(13, 3, false), {Seq: 12, Arrived: time.Now()}, packet(11, 1, false), packet(11, 1, false), packet(15, 5, false)} {
+		for _, p := range []*packet.Packet{rtpPacket(13, 3, false), {Seq: 12, Arrived: time.Now()}, rtpPacket(11, 1, false), rtpPacket(11, 1, false), rtpPacket(15, 5, false)} {
 			s.Write(p)
 		}
 		wantQueue(t, s, "1@0 2@1 3@3")
 		time.Sleep(videoHold)
-		s.Write(packet(16, 6, false))
-		s.Write(packet(14, 4, false))
+		s.Write(rtpPacket(16, 6, false))
+		s.Write(rtpPacket(14, 4, false))
 		wantQueue(t, s, "5@5 6@6")
 		if src.requests != 1 {
 			t.Errorf("got %d keyframe requests, want 1", src.requests)
@@ -79,8 +79,8 @@ func TestChangeToOlderKeyframe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := newVideo()
 		time.Sleep(time.Second)
-		backlog := []*egress.Packet{packet(1, 7000, true), packet(2, 7000, false), packet(3, 7500, false), packet(4, 9000, false)}
-		s.Bind(&source{zero: time.Now().Add(-9 * time.Second)}, egress.Format{}, backlog)
+		backlog := []*packet.Packet{rtpPacket(1, 7000, true), rtpPacket(2, 7000, false), rtpPacket(3, 7500, false), rtpPacket(4, 9000, false)}
+		s.Bind(&source{zero: time.Now().Add(-9 * time.Second)}, packet.Format{}, backlog)
 		wantQueue(t, s, "1@0 2@1 3@1 4@2 5@1000")
 	})
 }
@@ -89,13 +89,13 @@ func TestSlowClientSkipsToKeyframe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := newVideo()
 		time.Sleep(maxLag + 1)
-		s.Write(packet(11, 1, true))
+		s.Write(rtpPacket(11, 1, true))
 		wantQueue(t, s, "2@1")
 		large := make([]byte, 1<<20)
 		for seq := range uint64(30) {
-			s.Write(&egress.Packet{Seq: 12 + seq, Payload: large})
+			s.Write(&packet.Packet{Seq: 12 + seq, Payload: large})
 		}
-		s.Write(packet(42, 2, true))
+		s.Write(rtpPacket(42, 2, true))
 		wantQueue(t, s, "33@2")
 	})
 }
@@ -106,7 +106,7 @@ func TestSlowClientRequestsKeyframe(t *testing.T) {
 		s, src := newVideo()
 		for want := range 2 {
 			time.Sleep(maxLag)
-			s.Write(packet(11+uint64(want), 1, false))
+			s.Write(rtpPacket(11+uint64(want), 1, false))
 			if src.requests != want {
 				t.Errorf("got %d requests, want %d", src.requests, want)
 			}
@@ -116,7 +116,7 @@ func TestSlowClientRequestsKeyframe(t *testing.T) {
 
 func TestPacketsDoNotAllocate(t *testing.T) {
 	s, _ := newVideo()
-	p, batch := packet(10, 0, false), []byte(nil)
+	p, batch := rtpPacket(10, 0, false), []byte(nil)
 	if n := testing.AllocsPerRun(1000, func() {
 		p.Seq++
 		s.Write(p)
@@ -131,22 +131,22 @@ func TestOnlyASlowClientIsChargedAndGivesWay(t *testing.T) {
 		ledger := testledger.Start(t, 1<<30)
 		s, src := newVideo()
 		s.setAccount(ledger.OpenRoom("demo", memory.Queues))
-		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
+		s.Write(&packet.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
 		if got := s.queue.account.Size(); got >= 1<<20 {
 			t.Errorf("got %d bytes charged for a payload that the track still holds", got)
 		}
 		time.Sleep(2 * memory.MinLag)
-		s.Write(packet(12, 2, false))
+		s.Write(rtpPacket(12, 2, false))
 		if s.queue.account.Size() < 1<<20 {
 			t.Errorf("got %d bytes charged for a queue of 1 MiB", s.queue.account.Size())
 		}
 		testledger.MakeShort(t, ledger, "demo")
 		synctest.Wait()
-		s.Write(packet(13, 3, false))
+		s.Write(rtpPacket(13, 3, false))
 		if s.queue.account.Size() >= 1<<20 || src.requests == 0 {
 			t.Errorf("got %d bytes and %d keyframe requests, want a skip to the next keyframe", s.queue.account.Size(), src.requests)
 		}
-		s.Write(packet(14, 4, true))
+		s.Write(rtpPacket(14, 4, true))
 		wantQueue(t, s, "5@4")
 	})
 }
@@ -156,7 +156,7 @@ func TestQueueIsChargedWhenItsTrackEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, src := newVideo()
 		s.setAccount(testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues))
-		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
+		s.Write(&packet.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
 		s.Unbind(src)
 		if got := s.queue.account.Size(); got < 1<<20 {
 			t.Errorf("got %d bytes charged for a queue of 1 MiB", got)
@@ -175,7 +175,7 @@ func TestQueueIsChargedWhenItsTrackIsIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := newVideo()
 		s.setAccount(testledger.Start(t, 1<<30).OpenRoom("demo", memory.Queues))
-		s.Write(&egress.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
+		s.Write(&packet.Packet{Seq: 11, Payload: make([]byte, 1<<20)})
 		time.Sleep(3 * memory.MinLag)
 		synctest.Wait()
 		if got := s.queue.account.Size(); got < 1<<20 {

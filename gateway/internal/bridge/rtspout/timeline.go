@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // maxOverlap exceeds the age of any cached keyframe.
@@ -25,7 +25,7 @@ type timeline struct {
 }
 
 // current returns the outgoing timestamp of this moment, or false if src has no clock yet.
-func (t *timeline) current(src egress.Source, now time.Time) (uint32, bool) {
+func (t *timeline) current(src packet.Source, now time.Time) (uint32, bool) {
 	clock, ok := src.Clock(now)
 	if ok {
 		t.anchor, t.anchorAt = clock+t.offset, now
@@ -34,7 +34,7 @@ func (t *timeline) current(src egress.Source, now time.Time) (uint32, bool) {
 }
 
 // begin continues with a source, whose first packet has the timestamp first.
-func (t *timeline) begin(src egress.Source, first uint32, now time.Time) {
+func (t *timeline) begin(src packet.Source, first uint32, now time.Time) {
 	clock, ok := src.Clock(now)
 	if !ok {
 		clock = first

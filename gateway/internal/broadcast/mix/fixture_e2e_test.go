@@ -34,7 +34,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/broadcast/workers"
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/base/rtptime"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/frameio"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
@@ -276,7 +276,7 @@ func (s *studio) publish(name string, senders ...*recordingtest.Sender) (leave f
 	epoch := time.Now()
 	for i, sender := range senders {
 		w := &wire{packets: make(chan *rtp.Packet, 64), done: ctx.Done()}
-		extensions := map[uint8]egress.ExtensionKind{recordingtest.ColorID: egress.ExtensionColorSpace}
+		extensions := map[uint8]packet.ExtensionKind{recordingtest.ColorID: packet.ExtensionColorSpace}
 		w.track, err = claim.AddTrack(sfu.TrackConfig{Kind: sender.Clip.Kind(), Codec: sender.Clip.Codec, SSRC: uint32(i + 1), Extensions: extensions}, w)
 		if err = errors.Join(err, claim.Start()); err != nil {
 			s.t.Fatal(err)

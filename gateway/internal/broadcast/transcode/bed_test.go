@@ -16,7 +16,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/frameio"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
@@ -140,7 +140,7 @@ func (b *bed) send(claim *sfu.Claim, senders ...*recordingtest.Sender) *publishe
 	for _, s := range senders {
 		w, codec := wire{make(chan []byte), ctx.Done(), &p.requests}, s.Clip.Codec
 		codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
-		extensions := map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation, recordingtest.ColorID: egress.ExtensionColorSpace}
+		extensions := map[uint8]packet.ExtensionKind{orientationID: packet.ExtensionOrientation, recordingtest.ColorID: packet.ExtensionColorSpace}
 		if _, err := claim.AddTrack(sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: codec, SSRC: b.ssrc.Add(1), RID: s.RID, Extensions: extensions}, w); err != nil {
 			b.t.Fatal(err)
 		}

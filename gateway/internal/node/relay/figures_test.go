@@ -23,7 +23,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/gateway/internal/node/relay"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/whep"
@@ -147,17 +147,17 @@ func cpuTime(t *testing.T) time.Duration {
 }
 
 // Bind implements sfu.Output.
-func (c *latencyMeter) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (c *latencyMeter) Bind(_ packet.Source, _ packet.Format, backlog []*packet.Packet) {
 	for _, p := range backlog {
 		c.Write(p)
 	}
 }
 
-func (c *latencyMeter) Join(s egress.Source, f egress.Format, b []*egress.Packet) { c.Bind(s, f, b) }
+func (c *latencyMeter) Join(s packet.Source, f packet.Format, b []*packet.Packet) { c.Bind(s, f, b) }
 
-func (c *latencyMeter) Write(p *egress.Packet) { c.packet(p.Payload, p.Marker) }
+func (c *latencyMeter) Write(p *packet.Packet) { c.packet(p.Payload, p.Marker) }
 func (c *latencyMeter) Hold()                  {}
-func (c *latencyMeter) Unbind(egress.Source)   {}
+func (c *latencyMeter) Unbind(packet.Source)   {}
 
 // relayed pulls the room over the given listener and dialer, and logs the measurements.
 func relayed(t *testing.T, from *sfu.Rooms, what string, port net.Listener, dial func(context.Context) (net.Conn, error)) {

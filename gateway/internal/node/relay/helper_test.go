@@ -18,7 +18,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -205,7 +205,7 @@ func publish(t testing.TB, n *node, name, session string, rids ...string) *publi
 	if len(rids) == 0 {
 		rids = []string{""}
 	}
-	p.add(sfu.TrackConfig{Kind: "audio", Codec: opus, SSRC: 1, RED: sfu.RED{PayloadType: 63, Opus: 96}, Extensions: map[uint8]egress.ExtensionKind{3: egress.ExtensionAudioLevel}})
+	p.add(sfu.TrackConfig{Kind: "audio", Codec: opus, SSRC: 1, RED: sfu.RED{PayloadType: 63, Opus: 96}, Extensions: map[uint8]packet.ExtensionKind{3: packet.ExtensionAudioLevel}})
 	for i, rid := range rids {
 		p.add(sfu.TrackConfig{Kind: "video", Codec: vp8, SSRC: uint32(2 + i), RID: rid})
 	}
@@ -301,7 +301,7 @@ type trackRecorder struct {
 	duplicates, binds int
 }
 
-func (w *trackRecorder) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (w *trackRecorder) Bind(_ packet.Source, _ packet.Format, backlog []*packet.Packet) {
 	w.mu.Lock()
 	w.binds++
 	w.mu.Unlock()
@@ -310,12 +310,12 @@ func (w *trackRecorder) Bind(_ egress.Source, _ egress.Format, backlog []*egress
 	}
 }
 
-func (w *trackRecorder) Join(s egress.Source, f egress.Format, packets []*egress.Packet) {
+func (w *trackRecorder) Join(s packet.Source, f packet.Format, packets []*packet.Packet) {
 	w.Bind(s, f, packets)
 }
 func (w *trackRecorder) Hold()                {}
-func (w *trackRecorder) Unbind(egress.Source) {}
-func (w *trackRecorder) Write(p *egress.Packet) {
+func (w *trackRecorder) Unbind(packet.Source) {}
+func (w *trackRecorder) Write(p *packet.Packet) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, ok := w.got[p.Seq]; ok {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -228,12 +228,12 @@ func (m *mirror) isWanted(now time.Time) bool {
 }
 
 // extensions maps the header extension IDs used between nodes, which equal their kinds.
-var extensions = map[uint8]egress.ExtensionKind{
-	uint8(egress.ExtensionAudioLevel):     egress.ExtensionAudioLevel,
-	uint8(egress.ExtensionOrientation):    egress.ExtensionOrientation,
-	uint8(egress.ExtensionAbsCaptureTime): egress.ExtensionAbsCaptureTime,
-	uint8(egress.ExtensionPlayoutDelay):   egress.ExtensionPlayoutDelay,
-	uint8(egress.ExtensionColorSpace):     egress.ExtensionColorSpace,
+var extensions = map[uint8]packet.ExtensionKind{
+	uint8(packet.ExtensionAudioLevel):     packet.ExtensionAudioLevel,
+	uint8(packet.ExtensionOrientation):    packet.ExtensionOrientation,
+	uint8(packet.ExtensionAbsCaptureTime): packet.ExtensionAbsCaptureTime,
+	uint8(packet.ExtensionPlayoutDelay):   packet.ExtensionPlayoutDelay,
+	uint8(packet.ExtensionColorSpace):     packet.ExtensionColorSpace,
 }
 
 // endTrack ends a track once its last packets have been forwarded.

@@ -3,7 +3,7 @@ package relay
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -30,7 +30,7 @@ type output struct {
 	stop  func() // set and used by the announcer
 
 	// Guarded by link.mu.
-	backlog    []*egress.Packet // sent first; owned by the track, read-only
+	backlog    []*packet.Packet // sent first; owned by the track, read-only
 	backlogCut bool             // the value of cut for the first packet of the backlog
 	began      time.Time        // when the backlog was set
 	queue      fifo
@@ -43,7 +43,7 @@ type output struct {
 }
 
 type queuedPacket struct {
-	p   *egress.Packet
+	p   *packet.Packet
 	at  time.Time
 	cut bool
 }
@@ -51,16 +51,16 @@ type queuedPacket struct {
 var _ sfu.Output = (*output)(nil)
 
 // Bind implements sfu.Output. The stream restarts at a keyframe.
-func (o *output) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (o *output) Bind(_ packet.Source, _ packet.Format, backlog []*packet.Packet) {
 	o.begin(backlog, true)
 }
 
 // Join implements sfu.Output. The stream resumes at the other node's position.
-func (o *output) Join(_ egress.Source, _ egress.Format, packets []*egress.Packet) {
+func (o *output) Join(_ packet.Source, _ packet.Format, packets []*packet.Packet) {
 	o.begin(packets, false)
 }
 
-func (o *output) begin(backlog []*egress.Packet, restart bool) {
+func (o *output) begin(backlog []*packet.Packet, restart bool) {
 	l := o.link
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +74,7 @@ func (o *output) begin(backlog []*egress.Packet, restart bool) {
 }
 
 // Write implements sfu.Output.
-func (o *output) Write(p *egress.Packet) {
+func (o *output) Write(p *packet.Packet) {
 	now := time.Now()
 	l := o.link
 	l.mu.Lock()
@@ -87,7 +87,7 @@ func (o *output) Write(p *egress.Packet) {
 }
 
 // enqueue queues or drops a packet, and reports whether a keyframe should be requested.
-func (o *output) enqueue(p *egress.Packet, now time.Time) (needKeyframe bool) {
+func (o *output) enqueue(p *packet.Packet, now time.Time) (needKeyframe bool) {
 	if o.ended {
 		return false
 	}
@@ -174,7 +174,7 @@ func (o *output) oldest() time.Time {
 func (o *output) Hold() {}
 
 // Unbind implements sfu.Output. Queued packets are still sent.
-func (o *output) Unbind(egress.Source) {
+func (o *output) Unbind(packet.Source) {
 	o.link.mu.Lock()
 	defer o.link.mu.Unlock()
 	o.ended = true

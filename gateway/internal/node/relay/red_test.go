@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -31,10 +31,10 @@ func TestRedundancyCrossesNodes(t *testing.T) {
 // Nodes without RED support must see plain Opus, whatever the payload type.
 func TestRedundancyChangesThePayloadTypeAlone(t *testing.T) {
 	now := time.Now()
-	p := &egress.Packet{Seq: 1 << 16, Marker: true, Payload: []byte("opus"), Arrived: now}
+	p := &packet.Packet{Seq: 1 << 16, Marker: true, Payload: []byte("opus"), Arrived: now}
 	want := appendPacket(nil, 1, p, false, now)
 	want[frameHeaderSize+packetHeaderSize+1]++
-	p.Redundant = []egress.Block{{Age: 960, Payload: []byte("before")}}
+	p.Redundant = []packet.Block{{Age: 960, Payload: []byte("before")}}
 	if got := appendPacket(nil, 1, p, false, now); !bytes.Equal(got, want) {
 		t.Errorf("got %x, want %x", got, want)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/test/testledger"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -69,7 +69,7 @@ func TestLateVideoSkipsToKeyframe(t *testing.T) {
 	o := &output{link: l, video: true}
 	now := time.Now()
 	enqueue := func(seq uint64, key bool, after time.Duration) {
-		o.enqueue(&egress.Packet{Seq: seq, Key: key, Payload: make([]byte, 1000)}, now.Add(after))
+		o.enqueue(&packet.Packet{Seq: seq, Key: key, Payload: make([]byte, 1000)}, now.Add(after))
 	}
 	drain := func() (seqs []uint64) {
 		for w, ok := o.next(); ok; w, ok = o.next() {
@@ -105,9 +105,9 @@ func TestLateVideoSkipsToKeyframe(t *testing.T) {
 }
 
 // group returns n video packets, the first of which is a keyframe.
-func group(from uint64, n int) (packets []*egress.Packet) {
+func group(from uint64, n int) (packets []*packet.Packet) {
 	for i := range n {
-		packets = append(packets, &egress.Packet{Seq: from + uint64(i), Key: i == 0, Payload: make([]byte, 1000)})
+		packets = append(packets, &packet.Packet{Seq: from + uint64(i), Key: i == 0, Payload: make([]byte, 1000)})
 	}
 	return packets
 }
@@ -118,7 +118,7 @@ func TestVideosTakeTurns(t *testing.T) {
 	for id := range uint16(3) {
 		o := &output{link: l, id: id, video: true}
 		l.outputs = append(l.outputs, o)
-		o.Bind(nil, egress.Format{}, group(1, 100))
+		o.Bind(nil, packet.Format{}, group(1, 100))
 	}
 	sent := make(map[uint16]int)
 	for n := range 60 {
@@ -127,7 +127,7 @@ func TestVideosTakeTurns(t *testing.T) {
 			sent[s.output.id]++
 		}
 		for seq := range uint64(20) {
-			l.outputs[0].Write(&egress.Packet{Seq: 101 + uint64(n)*20 + seq, Payload: make([]byte, 1000)})
+			l.outputs[0].Write(&packet.Packet{Seq: 101 + uint64(n)*20 + seq, Payload: make([]byte, 1000)})
 		}
 		if len(buf) > 0 { // the Complete message
 			if sent[0] < 100 || sent[1] != 100 || sent[2] != 100 {
@@ -154,9 +154,9 @@ func TestLateBacklogIsDropped(t *testing.T) {
 	} {
 		l := &link{relay: New(Config{}), wake: make(chan struct{}, 1)}
 		o := &output{link: l, video: true}
-		o.Bind(nil, egress.Format{}, group(1, 4))
+		o.Bind(nil, packet.Format{}, group(1, 4))
 		o.next()
-		if requested := o.enqueue(&egress.Packet{Seq: 5, Key: c.key}, time.Now().Add(c.after)); requested != c.wantRequest {
+		if requested := o.enqueue(&packet.Packet{Seq: 5, Key: c.key}, time.Now().Add(c.after)); requested != c.wantRequest {
 			t.Errorf("%s: got a keyframe request: %v", name, requested)
 		}
 		var got []uint64
@@ -176,7 +176,7 @@ func TestPacketPathDoesNotAllocate(t *testing.T) {
 	l := &link{relay: New(Config{}), wake: make(chan struct{}, 1)}
 	o := &output{link: l, video: true}
 	l.outputs = []*output{o}
-	p := &egress.Packet{Seq: 1 << 16, Key: true, Payload: make([]byte, 1100), Arrived: time.Now()}
+	p := &packet.Packet{Seq: 1 << 16, Key: true, Payload: make([]byte, 1100), Arrived: time.Now()}
 	buf, batch := make([]byte, 0, 2*batchSize), make([]outgoingPacket, 0, 64)
 	f := newFeed(func() {})
 	in := make([]byte, 8192)
@@ -208,14 +208,14 @@ func TestQueueGivesWayWhenMemoryIsShort(t *testing.T) {
 		ledger := testledger.Start(t, 1<<30)
 		l := &link{relay: New(Config{}), wake: make(chan struct{}, 1), account: ledger.OpenRoom("demo", memory.Queues)}
 		o := &output{link: l, video: true}
-		o.enqueue(&egress.Packet{Seq: 1, Key: true, Payload: make([]byte, 1<<20)}, time.Now())
+		o.enqueue(&packet.Packet{Seq: 1, Key: true, Payload: make([]byte, 1<<20)}, time.Now())
 		time.Sleep(2 * memory.MinLag)
-		if o.enqueue(&egress.Packet{Seq: 2}, time.Now()) || l.account.Size() < 1<<20 {
+		if o.enqueue(&packet.Packet{Seq: 2}, time.Now()) || l.account.Size() < 1<<20 {
 			t.Errorf("got %d bytes charged, want the whole queue of 1 MiB", l.account.Size())
 		}
 		testledger.MakeShort(t, ledger, "demo")
 		synctest.Wait()
-		if !o.enqueue(&egress.Packet{Seq: 3}, time.Now()) || l.account.Size() >= 1<<20 {
+		if !o.enqueue(&packet.Packet{Seq: 3}, time.Now()) || l.account.Size() >= 1<<20 {
 			t.Errorf("got %d bytes charged, want a skip to the next keyframe", l.account.Size())
 		}
 	})

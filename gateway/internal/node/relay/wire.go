@@ -9,7 +9,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 )
 
 // frame is the type of a frame. In both directions a frame consists of its type (1
@@ -46,7 +46,7 @@ var errFrame = errors.New("relay: invalid frame")
 
 // appendPacket appends a packet as a frame. Header extensions use their kind as ID,
 // whichever ID the publisher used.
-func appendPacket(b []byte, track uint16, p *egress.Packet, cut bool, now time.Time) []byte {
+func appendPacket(b []byte, track uint16, p *packet.Packet, cut bool, now time.Time) []byte {
 	kind := framePacket
 	if cut {
 		kind = frameCut
@@ -83,7 +83,7 @@ const payloadType = 96
 
 // appendExtensions uses the two-byte form (RFC 8285 section 4.3), which fits any
 // extension.
-func appendExtensions(b []byte, extensions []egress.HeaderExtension) []byte {
+func appendExtensions(b []byte, extensions []packet.HeaderExtension) []byte {
 	b = append(b, 0x10, 0x00, 0, 0)
 	start := len(b)
 	for _, e := range extensions {
@@ -126,14 +126,14 @@ func appendMessage(b []byte, m *message) ([]byte, error) {
 }
 
 // packet is a parsed packet frame.
-type packet struct {
+type wirePacket struct {
 	track uint16
 	seq   uint64
 	age   time.Duration
 	rtp   []byte
 }
 
-func parsePacket(b []byte) (p packet, ok bool) {
+func parsePacket(b []byte) (p wirePacket, ok bool) {
 	if len(b) < packetHeaderSize+12 {
 		return p, false
 	}
@@ -145,7 +145,7 @@ func parsePacket(b []byte) (p packet, ok bool) {
 }
 
 // redundant returns how many earlier packets p repeats.
-func (p packet) redundant() int { return max(0, int(p.rtp[1]&0x7f)-payloadType) }
+func (p wirePacket) redundant() int { return max(0, int(p.rtp[1]&0x7f)-payloadType) }
 
 func parseClock(b []byte) (track uint16, ntp uint64, timestamp uint32, ok bool) {
 	if len(b) != clockSize {

@@ -5,17 +5,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
-func sfuNumber(p packet) sfu.Number { return sfu.Number{Seq: p.seq, Arrived: time.Now().Add(-p.age)} }
+func sfuNumber(p wirePacket) sfu.Number {
+	return sfu.Number{Seq: p.seq, Arrived: time.Now().Add(-p.age)}
+}
 
 func TestFrames(t *testing.T) {
 	now := time.Now()
-	p := &egress.Packet{
+	p := &packet.Packet{
 		Seq: 7<<16 | 65535, Timestamp: 1 << 31, Marker: true, Payload: []byte("payload"), Arrived: now.Add(-time.Second),
-		Extensions: []egress.HeaderExtension{{Kind: egress.ExtensionAudioLevel, Value: []byte{0x7f}}},
+		Extensions: []packet.HeaderExtension{{Kind: packet.ExtensionAudioLevel, Value: []byte{0x7f}}},
 	}
 	id := uint16(9)
 	b, err := appendMessage(nil, &message{Keyframe: &id})
@@ -55,7 +57,7 @@ func FuzzFrames(f *testing.F) {
 		}
 		f.Add(b)
 	}
-	f.Add(appendPacket(nil, 1, &egress.Packet{Seq: 1 << 16, Payload: []byte("x")}, false, time.Now()))
+	f.Add(appendPacket(nil, 1, &packet.Packet{Seq: 1 << 16, Payload: []byte("x")}, false, time.Now()))
 	f.Add(appendClock(nil, 1, 2, 3))
 	f.Add([]byte{byte(framePacket), 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -21,6 +21,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/egress/adapt"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
@@ -239,11 +240,11 @@ func (w *simulation) openViewer(publication string, cfg sfu.SubscriptionConfig, 
 	w.viewers.Store(w.ports, v)
 	v.media = w.plane.NewViewer(egress.ViewerConfig{CNAME: "c", Streams: []egress.StreamConfig{
 		{Kind: "audio", SSRC: audioSSRC},
-		{Kind: "video", SSRC: videoSSRC, RTXSSRC: rtxSSRC, Extensions: map[egress.ExtensionKind]uint8{egress.ExtensionTransportCC: v.player.TransportID}},
+		{Kind: "video", SSRC: videoSSRC, RTXSSRC: rtxSSRC, Extensions: map[packet.ExtensionKind]uint8{packet.ExtensionTransportCC: v.player.TransportID}},
 	}})
 	must(0, v.media.Start(egress.Keys{Profile: profile, LocalKey: key, LocalSalt: salt, RemoteKey: key, RemoteSalt: salt}, netip.AddrPortFrom(netip.IPv6Loopback(), w.ports)))
-	format := func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
-		return egress.Format{PayloadType: 96, RTXPayloadType: 97, ClockRate: c.ClockRate}, true
+	format := func(c webrtc.RTPCodecCapability) (packet.Format, bool) {
+		return packet.Format{PayloadType: 96, RTXPayloadType: 97, ClockRate: c.ClockRate}, true
 	}
 	v.Start(&sfu.Sink{Stream: v.media.Stream("audio"), Format: format}, &sfu.Sink{Stream: v.media.Stream("video"), Format: format})
 	ticker := w.newActor()

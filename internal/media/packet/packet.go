@@ -1,4 +1,5 @@
-package egress
+// Package packet defines an RTP packet as the node keeps it, and the source that it comes from.
+package packet
 
 import (
 	"encoding/binary"
@@ -22,9 +23,12 @@ const (
 	ExtensionColorSpace                              // color-space
 )
 
+// ExtensionKinds is one more than the highest ExtensionKind.
+const ExtensionKinds = ExtensionColorSpace + 1
+
 // IsForwarded reports whether viewers get the publisher's value. The other kinds have a
 // meaning only on one transport.
-func (k ExtensionKind) IsForwarded() bool { return k >= ExtensionAudioLevel && k < extensionKinds }
+func (k ExtensionKind) IsForwarded() bool { return k >= ExtensionAudioLevel && k < ExtensionKinds }
 
 // HeaderExtension is one header extension element of an incoming packet.
 type HeaderExtension struct {
@@ -62,6 +66,12 @@ type Packet struct {
 	sum atomic.Uint32
 }
 
+// Block is the payload of an earlier packet that a later one repeats (RFC 2198).
+type Block struct {
+	Age     uint32 // timestamp offset from the later packet
+	Payload []byte
+}
+
 // Extension returns the value of the packet's first header extension of a kind, or nil.
 func (p *Packet) Extension(kind ExtensionKind) []byte {
 	for _, e := range p.Extensions {
@@ -82,8 +92,8 @@ func (p *Packet) CopyTo(q *Packet) {
 // checksumSeed makes checksums unpredictable to publishers.
 var checksumSeed = maphash.MakeSeed()
 
-// checksum returns a nonzero hash of every field that affects the bytes sent.
-func (p *Packet) checksum() uint32 {
+// Checksum returns a nonzero hash of every field that affects the bytes sent.
+func (p *Packet) Checksum() uint32 {
 	if sum := p.sum.Load(); sum != 0 {
 		return sum
 	}
@@ -100,4 +110,13 @@ func (p *Packet) checksum() uint32 {
 	short := max(1, uint32(sum>>32))
 	p.sum.Store(short)
 	return short
+}
+
+// sumBlocks extends the checksum of a packet to its blocks.
+func sumBlocks(sum uint64, blocks []Block) uint64 {
+	for _, b := range blocks {
+		sum = sum*31 + maphash.Bytes(checksumSeed, b.Payload)
+		sum = sum*31 + maphash.Comparable(checksumSeed, b.Age)
+	}
+	return sum
 }
