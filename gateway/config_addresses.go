@@ -15,7 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/node/addresses"
 	"github.com/sluicemedia/sluice/gateway/internal/node/kubernetes"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 )
 
 // The intervals at which a node reads its addresses again.
@@ -142,7 +142,7 @@ func (c *Config) interfacesSource() addresses.Source {
 			return c.interfaceAddrs()
 		}
 		// A pattern without a match is a mistake only at the start. Later, its interface has gone.
-		return session.InterfaceAddresses(func(name string) bool { return matchesInterface(c.Interfaces, name) })
+		return mux.InterfaceAddresses(func(name string) bool { return matchesInterface(c.Interfaces, name) })
 	}
 	s := addresses.Source{Name: "interfaces", Interval: interfacesInterval, Read: addresses.OnInterfaceChange(read)}
 	switch {
@@ -204,7 +204,7 @@ func externalIPs(ctx context.Context, node string, media netip.Addr) ([]netip.Ad
 func (c *Config) interfaceAddrs() ([]netip.Addr, error) {
 	var available []string
 	matched := false
-	addrs, err := session.InterfaceAddresses(func(name string) bool {
+	addrs, err := mux.InterfaceAddresses(func(name string) bool {
 		available = append(available, name)
 		if !matchesInterface(c.Interfaces, name) {
 			return false

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/doctor"
 	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
 	"github.com/sluicemedia/sluice/gateway/internal/node/iceserver"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 )
 
 // Examined describes a node with this configuration for package doctor. It reads the
@@ -21,7 +21,7 @@ import (
 func (c *Config) Examined(ctx context.Context) doctor.Node {
 	n := doctor.Node{
 		Refused: c.startupErrors(), URL: c.URL, Cert: c.TLSCert, Key: c.TLSKey, Data: c.Data,
-		Asks: c.authenticates(), Dated: c.AuthKeyFile != "" || c.AuthJWKS != "" || c.isClustered(), Buffer: session.SocketBuffer,
+		Asks: c.authenticates(), Dated: c.AuthKeyFile != "" || c.AuthJWKS != "" || c.isClustered(), Buffer: mux.SocketBuffer,
 		Proxied:        c.isProxied(),
 		AccessWarnings: slices.Concat(c.writableFileWarnings(), c.readableFileWarnings()),
 		FFmpeg:         c.examineFFmpeg,

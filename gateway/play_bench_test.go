@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // BenchmarkPlay measures a WHEP POST from a browser's offer to the 201 response,
@@ -53,7 +53,7 @@ func BenchmarkPlay(b *testing.B) {
 		}
 		b.StopTimer()
 		for _, s := range g.Sessions().List() {
-			s.Close(session.CauseDeleted)
+			s.Close(diagnosis.CauseDeleted)
 			<-s.Done()
 		}
 		b.StartTimer()

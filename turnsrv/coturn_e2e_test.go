@@ -26,7 +26,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	udpsocket "github.com/sluicemedia/sluice/internal/base/udp"
-	sessions "github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
@@ -114,7 +114,7 @@ func echo(t *testing.T) netip.AddrPort {
 // size holds only about ten milliseconds of the load.
 func enlargeBuffers(t *testing.T, c *net.UDPConn) {
 	t.Helper()
-	if err := udpsocket.SetBuffers(c, sessions.SocketBuffer); err != nil {
+	if err := udpsocket.SetBuffers(c, mux.SocketBuffer); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 )
 
 // Client opens WHEP sessions at any WHEP endpoint.
@@ -27,22 +27,22 @@ type Client struct {
 }
 
 // ClientSession is the viewer's side of a session.
-type ClientSession = session.ClientSession
+type ClientSession = whipclient.ClientSession
 
 // Step is a state change that Stay reports.
-type Step = session.StayStep
+type Step = whipclient.StayStep
 
 // The kinds of Step.
 const (
-	Up     = session.StayUp     // the first session is open, or a new one after a loss
-	Moving = session.StayMoving // the server asked the client to reconnect
-	Moved  = session.StayMoved  // the new session has taken over
-	Lost   = session.StayLost   // the session was lost, and another one is being opened
-	Failed = session.StayFailed // an attempt to open a session failed and will be retried
+	Up     = whipclient.StayUp     // the first session is open, or a new one after a loss
+	Moving = whipclient.StayMoving // the server asked the client to reconnect
+	Moved  = whipclient.StayMoved  // the new session has taken over
+	Lost   = whipclient.StayLost   // the session was lost, and another one is being opened
+	Failed = whipclient.StayFailed // an attempt to open a session failed and will be retried
 )
 
 // ResponseError is an error response from the server.
-type ResponseError = session.ResponseError
+type ResponseError = whipclient.ResponseError
 
 // Play opens a session that receives the media for which pc has transceivers. The
 // caller must close pc, even after an error. Play follows 307 and 308 redirects, and
@@ -51,8 +51,8 @@ func (c *Client) Play(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 	return c.sessionClient().Open(ctx, pc)
 }
 
-func (c *Client) sessionClient() *session.Client {
-	return &session.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle, NewPeerConnection: c.NewPeerConnection}
+func (c *Client) sessionClient() *whipclient.Client {
+	return &whipclient.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle, NewPeerConnection: c.NewPeerConnection}
 }
 
 // Stay plays until ctx is done. It reconnects when the server asks it to and when a
@@ -69,5 +69,5 @@ func (c *Client) Stay(
 	ctx context.Context, connect func() (*webrtc.PeerConnection, error),
 	read func(*webrtc.TrackRemote, *rtp.Packet), notify func(Step),
 ) error {
-	return c.sessionClient().Stay(ctx, session.Staying{Connect: connect, Read: read, Told: notify})
+	return c.sessionClient().Stay(ctx, whipclient.Staying{Connect: connect, Read: read, Told: notify})
 }

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/reach"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
@@ -97,7 +99,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 		err = e.Sessions.WriteCreated(w, s)
 	}
 	if err != nil {
-		s.Close(session.CauseInternal) // the client never learns the session URL
+		s.Close(diagnosis.CauseInternal) // the client never learns the session URL
 	}
 	return err
 }
@@ -127,7 +129,7 @@ func (e *Endpoint) admitAndOpen(
 
 // answer opens a session for an offer.
 func (e *Endpoint) answer(body []byte, req request) (*session.Session, error) {
-	offer, err := session.ParseOffer(body)
+	offer, err := negotiate.ParseOffer(body)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +152,7 @@ func (e *Endpoint) open(
 	defer close(opened)
 	v := newViewer(video)
 	v.budget, v.speakers, v.latency = req.query.budget, req.query.speakers, req.query.latency
-	end := func(cause session.Cause) {
+	end := func(cause diagnosis.Cause) {
 		<-opened
 		v.end()
 		if s != nil {
@@ -159,12 +161,12 @@ func (e *Endpoint) open(
 	}
 	var offAir func()
 	if e.IsAnonymous != nil && e.IsAnonymous(setup.Labels) {
-		offAir = func() { end(session.CauseRevoked) }
+		offAir = func() { end(diagnosis.CauseRevoked) }
 	}
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
 		Session:       session.PublicID(setup.ID),
 		Preview:       setup.Labels.Preview,
-		Ended:         func() { end(session.CauseRoomEnded) },
+		Ended:         func() { end(diagnosis.CauseRoomEnded) },
 		OffAir:        offAir,
 		OnAir:         v.onLiveChanged,
 		LayersChanged: v.emitLayers,
@@ -191,7 +193,7 @@ func (e *Endpoint) open(
 	setup.Prefer = sub.Codecs()
 	isEncrypted := func() bool { return e.IsEncrypted != nil && e.IsEncrypted(setup.Labels.Room) }
 	player := playerWatch{isEncrypted: isEncrypted}
-	setup.Connected = func(media *egress.Viewer, sections []session.ViewerSection) {
+	setup.Connected = func(media *egress.Viewer, sections []negotiate.ViewerSection) {
 		v.connected(media)
 		player.connected(media, sections)
 		v.retimesStart.Store(req.latency.retimesStart(req.query, sections))
@@ -204,8 +206,8 @@ func (e *Endpoint) open(
 		}
 		sub.Start(audio, sink("video", media, sections))
 	}
-	setup.Diagnose = func(now time.Time) session.Cause { return player.diagnose(sub, now) }
-	setup.Closed = func(session.Cause) { cleanup() }
+	setup.Diagnose = func(now time.Time) diagnosis.Cause { return player.diagnose(sub, now) }
+	setup.Closed = func(diagnosis.Cause) { cleanup() }
 	if s, err = newSession(setup); err != nil {
 		s = nil
 		cleanup()

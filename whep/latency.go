@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
 // Latency is a viewer's choice between low delay and smooth playback. A session keeps the
@@ -63,7 +63,7 @@ func (l Latency) setHeader(h http.Header) {
 // retimesStart reports whether a session needs [egress.Stream.RetimeStart]. With smooth, its buffer
 // depends on that. With auto, a browser needs it to hold the picture back for the sound. Browsers
 // are the players that negotiate the playout delay.
-func (l Latency) retimesStart(q offerQuery, sections []session.ViewerSection) bool {
+func (l Latency) retimesStart(q offerQuery, sections []negotiate.ViewerSection) bool {
 	switch {
 	case l == LatencySmooth:
 		return true

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -198,5 +199,5 @@ func (v *viewer) emitStaleLayers() {
 }
 
 func refuse(problem, format string, args ...any) error {
-	return &session.OfferError{Problem: problem, Detail: fmt.Sprintf(format, args...)}
+	return &negotiate.OfferError{Problem: problem, Detail: fmt.Sprintf(format, args...)}
 }

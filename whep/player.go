@@ -5,8 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -28,13 +29,13 @@ type playerWatch struct {
 
 	mu       sync.Mutex // guards the fields below
 	media    *egress.Viewer
-	section  session.ViewerSection
+	section  negotiate.ViewerSection
 	requests requestSeries
 	decoding decodingWatch
 }
 
-func (w *playerWatch) connected(media *egress.Viewer, sections []session.ViewerSection) {
-	if i := slices.IndexFunc(sections, func(s session.ViewerSection) bool { return s.Kind == "video" }); i >= 0 {
+func (w *playerWatch) connected(media *egress.Viewer, sections []negotiate.ViewerSection) {
+	if i := slices.IndexFunc(sections, func(s negotiate.ViewerSection) bool { return s.Kind == "video" }); i >= 0 {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.media, w.section = media, sections[i]
@@ -42,18 +43,18 @@ func (w *playerWatch) connected(media *egress.Viewer, sections []session.ViewerS
 }
 
 // diagnose returns the cause of the subscription, or else that of the player.
-func (w *playerWatch) diagnose(sub *sfu.Subscription, now time.Time) session.Cause {
+func (w *playerWatch) diagnose(sub *sfu.Subscription, now time.Time) diagnosis.Cause {
 	trouble := sub.Diagnose(now)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.media == nil {
-		return session.Cause(trouble)
+		return diagnosis.Cause(trouble)
 	}
 	stats := w.media.Stats()
 	isFailing := w.decoding.observe(now, stats)
 	if trouble != "" { // it accounts for the requests
 		w.decoding.reset()
-		return session.Cause(trouble)
+		return diagnosis.Cause(trouble)
 	}
 	if !w.requests.active(now, stats.KeyframeRequests) {
 		return ""
@@ -61,9 +62,9 @@ func (w *playerWatch) diagnose(sub *sfu.Subscription, now time.Time) session.Cau
 	codec, keyframe := sub.Video()
 	switch {
 	case w.requests.unsatisfied(stats.FirstVideo, keyframe) && w.section.LacksProfile(codec):
-		return session.CauseProfile
+		return diagnosis.CauseProfile
 	case isFailing && !w.isEncrypted():
-		return session.CauseDecodeFailed
+		return diagnosis.CauseDecodeFailed
 	}
 	return ""
 }

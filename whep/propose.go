@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -29,12 +30,12 @@ func prefersCounterOffer(h http.Header) bool {
 // offer was understood but asks for something unsupported. Malformed and oversized
 // offers are not recoverable.
 func isRecoverable(err error) bool {
-	var refused *session.OfferError
+	var refused *negotiate.OfferError
 	if !errors.As(err, &refused) {
 		return false
 	}
 	switch refused.Problem {
-	case session.ProblemDirection, session.ProblemNoCommonCodec, session.ProblemNoBundle, session.ProblemNoRTCPMux, session.ProblemDTLSSetup:
+	case negotiate.ProblemDirection, negotiate.ProblemNoCommonCodec, negotiate.ProblemNoBundle, negotiate.ProblemNoRTCPMux, negotiate.ProblemDTLSSetup:
 		return true
 	}
 	return false
@@ -43,5 +44,5 @@ func isRecoverable(err error) bool {
 // propose opens a session with the server's own offer. Errors unrelated to the client's
 // offer, such as a missing room, still apply.
 func (e *Endpoint) propose(req request) (*session.Session, error) {
-	return e.open(req, session.ProposedVideo, e.Sessions.ProposeViewer)
+	return e.open(req, negotiate.ProposedVideo, e.Sessions.ProposeViewer)
 }

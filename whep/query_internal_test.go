@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -33,7 +33,7 @@ func TestOfferQuery(t *testing.T) {
 	} {
 		values, _ := url.ParseQuery(query)
 		_, err := parseOfferQuery(values, "")
-		if refused, ok := errors.AsType[*session.OfferError](err); ok != (mentions != "") || ok && !strings.Contains(refused.Detail, mentions) {
+		if refused, ok := errors.AsType[*negotiate.OfferError](err); ok != (mentions != "") || ok && !strings.Contains(refused.Detail, mentions) {
 			t.Errorf("%s: got %v, want a mention of %q", query, err, mentions)
 		}
 	}

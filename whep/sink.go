@@ -7,13 +7,13 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
 // sink returns the viewer's sink for a kind of media, or nil if it does not receive
 // that kind.
-func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.Sink {
+func sink(kind string, v *egress.Viewer, sections []negotiate.ViewerSection) *sfu.Sink {
 	stream := v.Stream(kind)
 	if stream == nil {
 		return nil
@@ -34,7 +34,7 @@ func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.
 // freezesWithRTX reports whether a viewer should get lost packets again as they were, even if it has
 // negotiated RTX. Once GStreamer has received RTX, it has time for only one request for each packet, and
 // freezes whenever that request is lost. Its mids are a kind and a number, such as video0.
-func freezesWithRTX(s session.ViewerSection) bool {
+func freezesWithRTX(s negotiate.ViewerSection) bool {
 	number, hasKind := strings.CutPrefix(s.MID, s.Kind)
 	isGStreamer := hasKind && number != "" && strings.Trim(number, "0123456789") == ""
 	// With these, the header of a retransmission may differ from the original's.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
 type discardingSocket struct{}
@@ -23,7 +23,7 @@ func TestOnlyGStreamerGetsNoRTX(t *testing.T) {
 	defer plane.Close()
 	v := plane.NewViewer(egress.ViewerConfig{Streams: []egress.StreamConfig{{Kind: "video", SSRC: 1, RTXSSRC: 2}}})
 	vp8 := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
-	codec := session.Codec{RTXPayloadType: 97}
+	codec := negotiate.Codec{RTXPayloadType: 97}
 	codec.RTPCodecCapability, codec.PayloadType = vp8, 96
 	for _, tt := range []struct {
 		name, mid  string
@@ -36,8 +36,8 @@ func TestOnlyGStreamerGetsNoRTX(t *testing.T) {
 		{"GStreamer with transport-cc", "video0", map[packet.ExtensionKind]uint8{packet.ExtensionTransportCC: 1}, true},
 		{"GStreamer", "video0", nil, false},
 	} {
-		sections := []session.ViewerSection{
-			{Kind: "audio"}, {Kind: "video", MID: tt.mid, SSRC: 1, RTXSSRC: 2, Codecs: []session.Codec{codec}, Extensions: tt.extensions},
+		sections := []negotiate.ViewerSection{
+			{Kind: "audio"}, {Kind: "video", MID: tt.mid, SSRC: 1, RTXSSRC: 2, Codecs: []negotiate.Codec{codec}, Extensions: tt.extensions},
 		}
 		if f, ok := sink("video", v, sections).Format(vp8); !ok || (f.RTXPayloadType != 0) != tt.rtx || !tt.rtx && !f.NACK {
 			t.Errorf("%s: got %+v, want retransmissions, and RTX: %t", tt.name, f, tt.rtx)

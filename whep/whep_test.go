@@ -15,6 +15,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/endpointtest"
@@ -277,9 +278,9 @@ func TestRefused(t *testing.T) {
 		problem               string
 	}{
 		{"media type", "text/plain", offer.SDP, session.ErrMediaType, ""},
-		{"not SDP", "application/sdp", "hello", nil, session.ProblemMalformed},
-		{"publisher's offer", "application/sdp", strings.ReplaceAll(offer.SDP, "a=recvonly", "a=sendonly"), nil, session.ProblemDirection},
-		{"no codec", "application/sdp", strings.ReplaceAll(offer.SDP, "a=rtpmap:", "a=x:"), nil, session.ProblemNoCommonCodec},
+		{"not SDP", "application/sdp", "hello", nil, negotiate.ProblemMalformed},
+		{"publisher's offer", "application/sdp", strings.ReplaceAll(offer.SDP, "a=recvonly", "a=sendonly"), nil, negotiate.ProblemDirection},
+		{"no codec", "application/sdp", strings.ReplaceAll(offer.SDP, "a=rtpmap:", "a=x:"), nil, negotiate.ProblemNoCommonCodec},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			body := c.body
@@ -290,7 +291,7 @@ func TestRefused(t *testing.T) {
 			request.Header.Set("Content-Type", c.mediaType)
 			response := httptest.NewRecorder()
 			err := n.endpoint.Post(response, request, session.Labels{Room: "demo"})
-			var offer *session.OfferError
+			var offer *negotiate.OfferError
 			switch {
 			case c.want != nil && !errors.Is(err, c.want):
 				t.Errorf("got %v, want %v", err, c.want)

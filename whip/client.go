@@ -6,7 +6,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 )
 
 // Client opens WHIP sessions at any WHIP endpoint.
@@ -22,22 +22,22 @@ type Client struct {
 }
 
 // ClientSession is the publisher's side of a session.
-type ClientSession = session.ClientSession
+type ClientSession = whipclient.ClientSession
 
 // Step is a state change that Stay reports.
-type Step = session.StayStep
+type Step = whipclient.StayStep
 
 // The kinds of Step.
 const (
-	Up     = session.StayUp     // the first session is open, or a new one after a loss
-	Moving = session.StayMoving // the server asked the client to reconnect
-	Moved  = session.StayMoved  // the new session has taken over
-	Lost   = session.StayLost   // the session was lost, and another one is being opened
-	Failed = session.StayFailed // an attempt to open a session failed and will be retried
+	Up     = whipclient.StayUp     // the first session is open, or a new one after a loss
+	Moving = whipclient.StayMoving // the server asked the client to reconnect
+	Moved  = whipclient.StayMoved  // the new session has taken over
+	Lost   = whipclient.StayLost   // the session was lost, and another one is being opened
+	Failed = whipclient.StayFailed // an attempt to open a session failed and will be retried
 )
 
 // ResponseError is an error response from the server.
-type ResponseError = session.ResponseError
+type ResponseError = whipclient.ResponseError
 
 // Publish opens a session that sends the tracks of pc. The caller must close pc, even
 // after an error. Publish follows 307 and 308 redirects, and returns a *ResponseError
@@ -46,8 +46,8 @@ func (c *Client) Publish(ctx context.Context, pc *webrtc.PeerConnection) (*Clien
 	return c.sessionClient().Open(ctx, pc)
 }
 
-func (c *Client) sessionClient() *session.Client {
-	return &session.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle}
+func (c *Client) sessionClient() *whipclient.Client {
+	return &whipclient.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle}
 }
 
 // Stay publishes until ctx is done. It reconnects when the server asks it to and when a
@@ -58,5 +58,5 @@ func (c *Client) sessionClient() *session.Client {
 // nil, is called for each Step. Stay returns nil when ctx is done, or a *ResponseError
 // if the server refuses the publisher.
 func (c *Client) Stay(ctx context.Context, connect func() (*webrtc.PeerConnection, error), notify func(Step)) error {
-	return c.sessionClient().Stay(ctx, session.Staying{Connect: connect, Told: notify})
+	return c.sessionClient().Stay(ctx, whipclient.Staying{Connect: connect, Told: notify})
 }

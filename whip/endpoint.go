@@ -14,9 +14,12 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/reach"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
+	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
 
 // mainPublication is the default publication name.
@@ -53,7 +56,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	}
 	sse.AddLink(w.Header(), e.Sessions.EventsURL(s.ID()), session.RelPublisherEvents, advertisedEvents)
 	if err := e.Sessions.WriteCreated(w, s); err != nil {
-		s.Close(session.CauseInternal) // the client never learns the session URL
+		s.Close(diagnosis.CauseInternal) // the client never learns the session URL
 		return err
 	}
 	return nil
@@ -68,7 +71,7 @@ func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.
 		return nil, err
 	}
 	defer release()
-	offer, err := session.ParseOffer(body)
+	offer, err := negotiate.ParseOffer(body)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +84,8 @@ func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.
 // expectedCodec returns the MIME type that the answer selects for a kind of media, which is the
 // first one offered, or "" if no such track is expected. All tracks belong to one MediaStream
 // (RFC 9725 section 4.4.2), so a section outside of it only reserves a place for a track.
-func expectedCodec(offer *session.Offer, kind string) string {
-	inStream := func(s session.Section) bool { return len(s.StreamIDs) > 0 }
+func expectedCodec(offer *negotiate.Offer, kind string) string {
+	inStream := func(s negotiate.Section) bool { return len(s.StreamIDs) > 0 }
 	for _, s := range offer.Sections {
 		if s.Kind == kind && len(s.Codecs) > 0 && (inStream(s) || !slices.ContainsFunc(offer.Sections, inStream)) {
 			return s.Codecs[0].MimeType
@@ -93,11 +96,11 @@ func expectedCodec(offer *session.Offer, kind string) string {
 
 // open claims the publication and opens a session whose lifetime is tied to the
 // claim's. With requestsAudio, lost audio is requested whatever the offer says.
-func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requestsAudio bool) (*session.Session, error) {
+func (e *Endpoint) open(offer *negotiate.Offer, setup session.PublisherSetup, requestsAudio bool) (*session.Session, error) {
 	var s *session.Session
 	opened := make(chan struct{}) // closed once s has its final value
 	defer close(opened)
-	end := func(c session.Cause) {
+	end := func(c diagnosis.Cause) {
 		<-opened
 		if s != nil {
 			s.Close(c)
@@ -114,9 +117,9 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requ
 		Ended: func(reason sfu.EndReason) {
 			switch reason {
 			case sfu.EndReplaced:
-				end(session.CauseReplaced)
+				end(diagnosis.CauseReplaced)
 			case sfu.EndRoomEnded:
-				end(session.CauseRoomEnded)
+				end(diagnosis.CauseRoomEnded)
 			}
 		},
 	})
@@ -127,14 +130,14 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requ
 		err := claim.Start()
 		switch {
 		case errors.Is(err, sfu.ErrPublicationBusy):
-			end(session.CauseBusy)
+			end(diagnosis.CauseBusy)
 		case errors.Is(err, sfu.ErrClosed):
 			return nil // Ended closes the session with the cause
 		}
 		return err
 	}
-	setup.Diagnose = func(now time.Time) session.Cause { return session.Cause(claim.Diagnose(now)) }
-	setup.Track = func(in *session.IncomingTrack) {
+	setup.Diagnose = func(now time.Time) diagnosis.Cause { return diagnosis.Cause(claim.Diagnose(now)) }
+	setup.Track = func(in *transport.IncomingTrack) {
 		track, err := claim.AddTrack(sfu.TrackConfig{
 			Kind:       in.Kind,
 			Codec:      trackCodec(in, requestsAudio),
@@ -145,12 +148,12 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requ
 		}, in)
 		switch {
 		case errors.Is(err, sfu.ErrTooMany):
-			end(session.CauseTooMany)
+			end(diagnosis.CauseTooMany)
 			return
 		case errors.Is(err, sfu.ErrClosed):
 			return // Ended closes the session with the cause
 		case err != nil:
-			end(session.CauseInternal) // the track would never be read
+			end(diagnosis.CauseInternal) // the track would never be read
 			return
 		}
 		in.OnSenderReport, in.OnPacket = track.SenderReport, track.TryReceive
@@ -163,7 +166,7 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup, requ
 		p.events.End()
 		claim.Close()
 	}
-	setup.Closed = func(session.Cause) { cleanup() }
+	setup.Closed = func(diagnosis.Cause) { cleanup() }
 	if s, err = e.Sessions.OpenPublisher(offer, setup); err != nil {
 		s = nil
 		cleanup()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
 
 // retransmitsAudio reports whether a User-Agent is that of an encoder which answers NACKs for audio
@@ -22,7 +22,7 @@ func retransmitsAudio(agent string) bool {
 }
 
 // trackCodec returns the codec of a track. With requestsAudio, that of audio has NACK feedback.
-func trackCodec(in *session.IncomingTrack, requestsAudio bool) webrtc.RTPCodecCapability {
+func trackCodec(in *transport.IncomingTrack, requestsAudio bool) webrtc.RTPCodecCapability {
 	codec := in.Codec
 	if requestsAudio && in.Kind == "audio" {
 		codec.RTCPFeedback = append(slices.Clip(codec.RTCPFeedback), webrtc.RTCPFeedback{Type: "nack"})

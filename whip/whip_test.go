@@ -14,6 +14,8 @@ import (
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/endpointtest"
@@ -95,7 +97,7 @@ func (n *node) waitEmpty(t *testing.T) {
 
 // wantEnded checks that exactly one publisher's session has ended, with the given
 // cause.
-func (n *node) wantEnded(t *testing.T, want session.Cause) {
+func (n *node) wantEnded(t *testing.T, want diagnosis.Cause) {
 	t.Helper()
 	if got := n.Sessions.Stats().Ended[session.RolePublisher]; len(got) != 1 || got[want] != 1 {
 		t.Errorf("publishers' sessions ended by cause: got %v, want one %q", got, want)
@@ -185,7 +187,7 @@ func TestTakeover(t *testing.T) {
 	if l := n.Sessions.List(); len(l) != 1 || l[0].Info().State != "live" {
 		t.Errorf("%d sessions, want the second alone", len(l))
 	}
-	n.wantEnded(t, session.CauseReplaced)
+	n.wantEnded(t, diagnosis.CauseReplaced)
 }
 
 func TestRoomDeleted(t *testing.T) {
@@ -199,7 +201,7 @@ func TestRoomDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.waitEmpty(t)
-	n.wantEnded(t, session.CauseRoomEnded)
+	n.wantEnded(t, diagnosis.CauseRoomEnded)
 }
 
 func TestPublisherLeaves(t *testing.T) {
@@ -229,9 +231,9 @@ func TestRefused(t *testing.T) {
 		problem                     string
 	}{
 		{"media type", "demo", "text/plain", offer.SDP, session.ErrMediaType, ""},
-		{"not SDP", "demo", "application/sdp", "hello", nil, session.ProblemMalformed},
-		{"viewer's offer", "demo", "application/sdp", strings.ReplaceAll(offer.SDP, "a=sendrecv", "a=recvonly"), nil, session.ProblemDirection},
-		{"no codec", "demo", "application/sdp", strings.ReplaceAll(offer.SDP, "a=rtpmap:", "a=x:"), nil, session.ProblemNoCommonCodec},
+		{"not SDP", "demo", "application/sdp", "hello", nil, negotiate.ProblemMalformed},
+		{"viewer's offer", "demo", "application/sdp", strings.ReplaceAll(offer.SDP, "a=sendrecv", "a=recvonly"), nil, negotiate.ProblemDirection},
+		{"no codec", "demo", "application/sdp", strings.ReplaceAll(offer.SDP, "a=rtpmap:", "a=x:"), nil, negotiate.ProblemNoCommonCodec},
 		{"name of the room", ".demo", "application/sdp", offer.SDP, sfu.ErrName, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -239,7 +241,7 @@ func TestRefused(t *testing.T) {
 			request.Header.Set("Content-Type", c.mediaType)
 			response := httptest.NewRecorder()
 			err := n.endpoint.Post(response, request, session.Labels{Room: c.room})
-			var offer *session.OfferError
+			var offer *negotiate.OfferError
 			switch {
 			case c.want != nil && !errors.Is(err, c.want):
 				t.Errorf("got %v, want %v", err, c.want)
@@ -296,7 +298,7 @@ func TestTroublesAreCauses(t *testing.T) {
 		sfu.NoRTP, sfu.Silent, sfu.NoVideo, sfu.NoKeyframe, sfu.BFrames, sfu.ProfileDiffers, sfu.NotLive, sfu.CodecRefused,
 		sfu.PoorLink, sfu.PathMTU, sfu.MutedMedia, sfu.HiddenFrames,
 	} {
-		if _, ok := session.Cause(trouble).Advice(); !ok {
+		if _, ok := diagnosis.Cause(trouble).Advice(); !ok {
 			t.Errorf("%s is not a known cause", trouble)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
 )
@@ -163,7 +163,7 @@ type farClient struct {
 	work    sync.WaitGroup
 
 	peers    []*webrtc.PeerConnection
-	sessions []*session.ClientSession
+	sessions []*whipclient.ClientSession
 
 	framesSent atomic.Int64
 	seen       chan int // holds the number of the newest frame received

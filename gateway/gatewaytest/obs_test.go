@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -37,7 +37,7 @@ func TestOBS(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range n.Sessions().List() {
-		s.Close(session.CauseKicked)
+		s.Close(diagnosis.CauseKicked)
 	}
 	testwait.Eventually(t, "a second session", func() bool { return obs.Report().Sessions == 2 })
 	testwait.Eventually(t, "a live room from the second session", func() bool {

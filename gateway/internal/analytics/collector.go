@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/events"
 	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
 	"github.com/sluicemedia/sluice/gateway/internal/node/noderpc"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 const (
@@ -117,7 +117,7 @@ func (c *Collector) Flush(ctx context.Context) {
 			continue
 		}
 		if e.usage == nil { // it continues on another node
-			c.endPlayer(e, ending{cause: string(session.CauseDrained), moved: true})
+			c.endPlayer(e, ending{cause: string(diagnosis.CauseDrained), moved: true})
 		} else if e.left != nil {
 			c.endSession(e)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/gateway/internal/node/events"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -140,7 +141,7 @@ func (s *simulatedSession) connect() *simulatedSession {
 	return s
 }
 
-func (s *simulatedSession) emit(t session.EventType, cause session.Cause) {
+func (s *simulatedSession) emit(t session.EventType, cause diagnosis.Cause) {
 	if t == session.Left {
 		s.mu.Lock()
 		s.left = time.Now()
@@ -197,7 +198,7 @@ func TestUsageAddsUp(t *testing.T) {
 				time.Sleep(handshake)
 				s.connect()
 				time.Sleep(length)
-				s.emit(session.Left, session.CauseDeleted)
+				s.emit(session.Left, diagnosis.CauseDeleted)
 			})
 		}
 		wg.Wait()
@@ -241,13 +242,13 @@ func TestTimeWithoutConnectionIsNotWatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := runCollector(t)
 		never, lost := b.join("never", "/", ""), b.join("lost", "/", "").connect()
-		for _, cause := range []session.Cause{session.CausePathLost, "", session.CausePathLost} {
+		for _, cause := range []diagnosis.Cause{diagnosis.CausePathLost, "", diagnosis.CausePathLost} {
 			time.Sleep(25 * time.Second)
 			lost.emit(session.Changed, cause)
 		}
 		time.Sleep(25 * time.Second)
-		never.emit(session.Left, session.CauseNoICE)
-		lost.emit(session.Left, session.CauseConsentLost)
+		never.emit(session.Left, diagnosis.CauseNoICE)
+		lost.emit(session.Left, diagnosis.CauseConsentLost)
 		summaries := checkUsage(t, b.emitted())
 		if e := summaries["never"]; e.DurationMS != 0 || !e.Dropped {
 			t.Errorf("got %+v, want a drop without time", e)
@@ -260,21 +261,21 @@ func TestTimeWithoutConnectionIsNotWatched(t *testing.T) {
 
 func TestEndingOf(t *testing.T) {
 	for _, c := range []struct {
-		cause, problem   session.Cause
+		cause, problem   diagnosis.Cause
 		connected, asked bool
 		want             ending
 	}{
-		{session.CauseDeleted, "", true, false, ending{cause: "deleted"}},
-		{session.CauseDeleted, "", false, false, ending{cause: "deleted"}},
-		{session.CausePeerClosed, session.CauseNotLive, true, false, ending{cause: "closed-by-peer"}},
-		{session.CauseKicked, session.CausePathLost, true, true, ending{cause: "kicked"}},
-		{session.CauseDeleted, session.CauseNoICE, false, false, ending{cause: "no-ice", dropped: true}},
-		{session.CauseDeleted, session.CausePathLost, true, false, ending{cause: "path-lost", dropped: true}},
-		{session.CauseConsentLost, "", true, true, ending{cause: "consent-lost", dropped: true}},
-		{session.CauseDrained, "", true, true, ending{cause: "drained", dropped: true}},
-		{session.CauseSuperseded, "", true, false, ending{cause: "superseded", dropped: true}},
-		{session.CauseDeleted, "", true, true, ending{cause: "deleted", moved: true}},
-		{session.CauseReplaced, "", true, true, ending{cause: "replaced", moved: true}},
+		{diagnosis.CauseDeleted, "", true, false, ending{cause: "deleted"}},
+		{diagnosis.CauseDeleted, "", false, false, ending{cause: "deleted"}},
+		{diagnosis.CausePeerClosed, diagnosis.CauseNotLive, true, false, ending{cause: "closed-by-peer"}},
+		{diagnosis.CauseKicked, diagnosis.CausePathLost, true, true, ending{cause: "kicked"}},
+		{diagnosis.CauseDeleted, diagnosis.CauseNoICE, false, false, ending{cause: "no-ice", dropped: true}},
+		{diagnosis.CauseDeleted, diagnosis.CausePathLost, true, false, ending{cause: "path-lost", dropped: true}},
+		{diagnosis.CauseConsentLost, "", true, true, ending{cause: "consent-lost", dropped: true}},
+		{diagnosis.CauseDrained, "", true, true, ending{cause: "drained", dropped: true}},
+		{diagnosis.CauseSuperseded, "", true, false, ending{cause: "superseded", dropped: true}},
+		{diagnosis.CauseDeleted, "", true, true, ending{cause: "deleted", moved: true}},
+		{diagnosis.CauseReplaced, "", true, true, ending{cause: "replaced", moved: true}},
 	} {
 		if got := endingOf(c.cause, c.problem, c.connected, c.asked); got != c.want {
 			t.Errorf("%+v: got %+v", c, got)
@@ -287,7 +288,7 @@ func TestChanges(t *testing.T) {
 		b := runCollector(t)
 		s := b.join("n1.a", "/", "").connect()
 		s.emit(session.Changed, "") // it is live now
-		s.emit(session.Changed, session.CausePoorLink)
+		s.emit(session.Changed, diagnosis.CausePoorLink)
 		s.emit(session.Changed, "")
 		b.OnLayer("n1.a", sfu.Layer{RID: "h"}, sfu.Layer{Paused: true, Cause: "loss"})
 		b.OnLayer("n1.a", sfu.Layer{}, sfu.Layer{Paused: true, Cause: sfu.CausePublisher}) // the viewer had turned its video off
@@ -332,7 +333,7 @@ func TestLastReportCountsAfterTheEnd(t *testing.T) {
 			t.Errorf("got %+v, want the first report at once", list)
 		}
 		time.Sleep(time.Second)
-		s.emit(session.Left, session.CauseDeleted)
+		s.emit(session.Left, diagnosis.CauseDeleted)
 		time.Sleep(time.Second)
 		last := Playback{FirstFrame: time.Second, Played: time.Second, Freezes: 1, Frozen: 200 * time.Millisecond}
 		b.Report("n1.a", last)
@@ -495,7 +496,7 @@ func BenchmarkSessionLife(b *testing.B) {
 		done := c.Expect(s.event.Labels, r)
 		s.emit(session.Joined, "")
 		done()
-		s.emit(session.Left, session.CauseDeleted)
+		s.emit(session.Left, diagnosis.CauseDeleted)
 		c.deliver()
 	}
 }

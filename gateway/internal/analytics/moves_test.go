@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -52,7 +53,7 @@ func TestMarkerCountsOnce(t *testing.T) {
 			t.Errorf("got moved = %v and then %v, want true and then false", first, second)
 		}
 		time.Sleep(time.Second)
-		s.emit(session.Left, session.CauseDeleted)
+		s.emit(session.Left, diagnosis.CauseDeleted)
 		summary, usage := checkUsage(t, from.emitted())["n1.a"], from.emitted(schema.SessionUsage)
 		if last := usage[len(usage)-1]; !summary.Moved || summary.Dropped || summary.DurationMS != 21_000 || !last.Moved || last.DurationMS != 1000 {
 			t.Errorf("got %+v after %+v, want a move with 1 s of overlap", summary, last)
@@ -71,7 +72,7 @@ func TestUnheardRequestIsNoMove(t *testing.T) {
 		from, _ := runCollectorPair(t)
 		s := from.join("n1.a", "/", "").connect()
 		from.MarkMove("n1.a", url.Values{})()
-		s.emit(session.Left, session.CauseDeleted)
+		s.emit(session.Left, diagnosis.CauseDeleted)
 		if e := from.only(schema.SessionSummary); e.Moved {
 			t.Errorf("got %+v, want an ordinary end", e)
 		}
@@ -85,8 +86,8 @@ func TestOldRequestIsNoMove(t *testing.T) {
 		s := from.join("n1.a", "/", "").connect()
 		from.MarkMove("n1.a", url.Values{})
 		time.Sleep(moveTimeout * time.Millisecond)
-		s.emit(session.Changed, session.CausePathLost)
-		s.emit(session.Left, session.CauseDeleted)
+		s.emit(session.Changed, diagnosis.CausePathLost)
+		s.emit(session.Left, diagnosis.CauseDeleted)
 		if e := from.only(schema.SessionSummary); e.Moved || !e.Dropped {
 			t.Errorf("got %+v, want a drop", e)
 		}
@@ -97,7 +98,7 @@ func TestClosedClientCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from, to := runCollectorPair(t)
 		for _, agent := range []string{"Lavf/61", "Lavf/62"} {
-			from.join(agent, "/", agent).connect().emit(session.Left, session.CauseDrained)
+			from.join(agent, "/", agent).connect().emit(session.Left, diagnosis.CauseDrained)
 		}
 		if err := to.moves.expect(t.Context(), from.moves.departures); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/gateway/internal/node/metrics"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -161,7 +162,7 @@ func (rs *Reports) AddStandalone(p Player, client string, r Report) (Receipt, er
 	rs.sink.Report(s.id, added)
 	s.ended = r.Final
 	if s.ended {
-		rs.sink.ClosePlayer(s.id, string(session.CausePeerClosed), false)
+		rs.sink.ClosePlayer(s.id, string(diagnosis.CausePeerClosed), false)
 	}
 	return rs.accept(), nil
 }

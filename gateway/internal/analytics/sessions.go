@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -88,7 +89,7 @@ func (c *Collector) sessionChanged(s session.Event) {
 	if e == nil || s.Cause == e.problem {
 		return
 	}
-	if s.Cause == session.CausePathLost || e.problem == session.CausePathLost { // the clock stops or resumes
+	if s.Cause == diagnosis.CausePathLost || e.problem == diagnosis.CausePathLost { // the clock stops or resumes
 		c.measure(e, u, now, now)
 	}
 	c.change(e, schema.QualityChanged, cmp.Or(string(e.problem), healthy), cmp.Or(string(s.Cause), healthy), string(s.Cause))
@@ -108,7 +109,7 @@ func (c *Collector) sessionLeft(s session.Event) {
 	}
 	asked := now-e.move.asked < moveTimeout // otherwise the drain was canceled
 	e.left = &lastState{endingOf(s.Cause, e.problem, !u.Connected.IsZero(), asked), u, now}
-	if s.Cause == session.CauseDrained {
+	if s.Cause == diagnosis.CauseDrained {
 		c.moves.depart(e.move.fingerprint)
 	}
 	if e.base.Role == schema.Viewer && (e.reported != 0 || isBrowser(e.base.Client)) {
@@ -132,21 +133,21 @@ func (c *Collector) endSession(e *entry) {
 
 // endingOf classifies the end of a session. problem is its diagnosis at that time, and
 // asked reports that a drain has asked it to reconnect.
-func endingOf(cause, problem session.Cause, connected, asked bool) ending {
+func endingOf(cause, problem diagnosis.Cause, connected, asked bool) ending {
 	how := ending{cause: string(cause)}
 	switch cause {
-	case session.CauseDeleted, session.CausePeerClosed:
+	case diagnosis.CauseDeleted, diagnosis.CausePeerClosed:
 		// A client that gives up on a broken connection ends its session properly.
-		broken := problem == session.CausePathLost || problem == session.CauseMediaBlocked || problem == session.CauseTCPStalled
+		broken := problem == diagnosis.CausePathLost || problem == diagnosis.CauseMediaBlocked || problem == diagnosis.CauseTCPStalled
 		if !asked && (broken || !connected && problem != "") {
 			return ending{cause: string(problem), dropped: true}
 		}
 		how.moved = asked
-	case session.CauseReplaced:
+	case diagnosis.CauseReplaced:
 		how.moved = asked
-	case session.CauseSuperseded:
+	case diagnosis.CauseSuperseded:
 		how.moved, how.dropped = asked, !asked
-	case session.CauseRoomEnded, session.CauseKicked, session.CauseRevoked: // somebody decided to end it
+	case diagnosis.CauseRoomEnded, diagnosis.CauseKicked, diagnosis.CauseRevoked: // somebody decided to end it
 	default:
 		how.dropped = true
 	}

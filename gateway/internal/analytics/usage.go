@@ -7,6 +7,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicemedia/sluice/gateway/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -44,11 +45,11 @@ type entry struct {
 	pending amounts
 	total   amounts
 
-	problem       session.Cause // the current one
-	layer         string        // the current one; "" until it changes
-	selections    *rate.Limiter // nil until it is needed
-	left          *lastState    // nil while the session runs
-	reported      int64         // time of the last report
+	problem       diagnosis.Cause // the current one
+	layer         string          // the current one; "" until it changes
+	selections    *rate.Limiter   // nil until it is needed
+	left          *lastState      // nil while the session runs
+	reported      int64           // time of the last report
 	hasFirstFrame bool
 	unwatched     int64 // a player's played time that no usage event covers yet
 }
@@ -185,7 +186,7 @@ func (c *Collector) measure(e *entry, u session.Usage, until, now int64) {
 		e.bytes = u.Bytes
 	}
 	from := until
-	if !u.Connected.IsZero() && e.problem != session.CausePathLost {
+	if !u.Connected.IsZero() && e.problem != diagnosis.CausePathLost {
 		from = max(e.covered, u.Connected.UnixMilli())
 	}
 	if e.base.Transport == "" && !u.Connected.IsZero() {

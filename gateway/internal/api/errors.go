@@ -17,6 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/room/webhook"
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
@@ -107,7 +108,7 @@ func classify(err error) (name, detail string) {
 	if e, ok := errors.AsType[*problem.Error](err); ok {
 		return e.Type, e.Detail
 	}
-	if e, ok := errors.AsType[*session.OfferError](err); ok {
+	if e, ok := errors.AsType[*negotiate.OfferError](err); ok {
 		return e.Problem, e.Detail
 	}
 	if errors.Is(err, sfu.ErrOffAir) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
@@ -24,7 +25,7 @@ func TestSentinelsHaveTypes(t *testing.T) {
 }
 
 func TestProblemOf(t *testing.T) {
-	offer := &session.OfferError{Problem: session.ProblemMalformed, Detail: "line 3 has no value"}
+	offer := &negotiate.OfferError{Problem: negotiate.ProblemMalformed, Detail: "line 3 has no value"}
 	for _, tc := range []struct {
 		name   string
 		err    error
@@ -37,7 +38,7 @@ func TestProblemOf(t *testing.T) {
 		{"offer of a viewer", ViewerError{offer}, 422, "sdp-malformed", "line 3 has no value"},
 		{"wrapped offer", fmt.Errorf("whip: %w", offer), 400, "sdp-malformed", "line 3 has no value"},
 		{"viewer's other error", ViewerError{session.ErrMediaType}, 415, "media-type", ""},
-		{"offer of a kind that is not in the table", &session.OfferError{Problem: "new", Detail: "x"}, 500, "internal", ""},
+		{"offer of a kind that is not in the table", &negotiate.OfferError{Problem: "new", Detail: "x"}, 500, "internal", ""},
 		{"own", problem.InvalidField("name is too long"), 422, "field-invalid", "name is too long"},
 		{"unknown", errors.New("pq: password for 10.0.0.1 wrong"), 500, "internal", ""},
 		{"stopping", session.ErrClosed, 503, "stopping", ""},
@@ -54,10 +55,10 @@ func TestProblemOf(t *testing.T) {
 
 func TestLibraryProblemsHaveTypes(t *testing.T) {
 	for _, name := range []string{
-		session.ProblemMalformed, session.ProblemFragment, session.ProblemDirection, session.ProblemTooManyTracks,
-		session.ProblemMultipleStreams, session.ProblemNoCommonCodec, session.ProblemNoBundle, session.ProblemNoRTCPMux,
-		session.ProblemDTLSSetup, session.ProblemFingerprint, session.ProblemICE, session.ProblemTooComplex,
-		session.ProblemSimulcast, sse.ProblemTypes, whep.ProblemLayer,
+		negotiate.ProblemMalformed, negotiate.ProblemFragment, negotiate.ProblemDirection, negotiate.ProblemTooManyTracks,
+		negotiate.ProblemNoCommonCodec, negotiate.ProblemNoBundle, negotiate.ProblemNoRTCPMux,
+		negotiate.ProblemDTLSSetup, negotiate.ProblemFingerprint, negotiate.ProblemICE, negotiate.ProblemTooComplex,
+		negotiate.ProblemSimulcast, sse.ProblemTypes, whep.ProblemLayer,
 	} {
 		p, known := problem.Lookup(name)
 		if !known || p.Status != http.StatusBadRequest && p.Status != http.StatusUnprocessableEntity {

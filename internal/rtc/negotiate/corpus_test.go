@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
@@ -223,23 +224,23 @@ func TestCapturedOffers(t *testing.T) {
 // with.
 func answerOf(t *testing.T, table *session.Table, text string, viewer bool) (answer, refused string) {
 	t.Helper()
-	offer, err := session.ParseOffer([]byte(text))
+	offer, err := negotiate.ParseOffer([]byte(text))
 	if err != nil {
 		return "", publicProblem(t, err)
 	}
 	var s *session.Session
 	if viewer {
 		if err = offer.CheckPlay(); err == nil {
-			s, err = table.OpenViewer(offer, session.ViewerSetup{Closed: func(session.Cause) {}})
+			s, err = table.OpenViewer(offer, session.ViewerSetup{Closed: func(diagnosis.Cause) {}})
 		}
 	} else if err = offer.CheckPublish(); err == nil {
-		s, err = table.OpenPublisher(offer, session.PublisherSetup{Closed: func(session.Cause) {}})
+		s, err = table.OpenPublisher(offer, session.PublisherSetup{Closed: func(diagnosis.Cause) {}})
 	}
 	if err != nil {
 		return "", publicProblem(t, err)
 	}
 	answer = string(s.Answer())
-	s.Close(session.CauseDeleted)
+	s.Close(diagnosis.CauseDeleted)
 	<-s.Done()
 	return answer, ""
 }
@@ -326,7 +327,7 @@ func newTable(t *testing.T, change func(*session.Config)) *session.Table {
 // publicProblem is like problem for an error from package session.
 func publicProblem(t *testing.T, err error) string {
 	t.Helper()
-	if e, ok := errors.AsType[*session.OfferError](err); ok {
+	if e, ok := errors.AsType[*negotiate.OfferError](err); ok {
 		return problem(t, (*negotiate.OfferError)(e))
 	}
 	t.Fatalf("got error %v (%T), want a *session.OfferError", err, err)

@@ -16,6 +16,9 @@ type Fragment struct {
 	EndOfCandidates bool
 }
 
+// Credentials returns the fragment's ICE credentials, which may be empty.
+func (f *Fragment) Credentials() Credentials { return Credentials{UFrag: f.UFrag, Pwd: f.Pwd} }
+
 // ParseFragment parses the body of a PATCH request. Clients differ in layout (RFC 8840
 // sections 4.4 and 9.2), so credentials are accepted at session level or in a section,
 // and an m-line only starts a section, which its mid identifies. Unusable candidates

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -47,7 +48,7 @@ func TestAdmitLimitsUnconnected(t *testing.T) {
 		t.Errorf("at the limit again: got %v, want ErrTooMany", err)
 	}
 	for _, i := range []int{0, 1} { // one that was connected, one that was not
-		raws[i].session.Close(session.CauseDeleted)
+		raws[i].session.Close(diagnosis.CauseDeleted)
 		<-raws[i].session.Done()
 	}
 	if got, want := table.Census(session.RoleViewer), (session.Census{Connecting: 2, Connected: 0, Joined: 1}); got != want {

@@ -13,7 +13,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -95,7 +95,7 @@ func TestClientUsesLinkedICEServers(t *testing.T) {
 			url, offers := startEndpoint(t, links...)
 			pc := receiver(t, webrtc.Configuration{ICEServers: tt.have})
 			trickle := tt.have != nil // its own server never responds, so gather after the offer
-			if _, err := (&session.Client{URL: url, Trickle: trickle}).Open(t.Context(), pc); err != nil {
+			if _, err := (&whipclient.Client{URL: url, Trickle: trickle}).Open(t.Context(), pc); err != nil {
 				t.Fatal(err)
 			}
 			if has := strings.Contains(<-offers, "a=candidate:"); has == trickle {
@@ -128,7 +128,7 @@ func TestClientGathersAfterTheAnswer(t *testing.T) {
 			}
 			t.Cleanup(func() { _ = server.Close() })
 			url, offers := startEndpoint(t, strings.Replace(tt.link, "%s", server.LocalAddr().String(), 1))
-			if _, err := (&session.Client{URL: url, Trickle: tt.trickle}).Open(t.Context(), receiver(t, tt.config)); err != nil {
+			if _, err := (&whipclient.Client{URL: url, Trickle: tt.trickle}).Open(t.Context(), receiver(t, tt.config)); err != nil {
 				t.Fatal(err)
 			}
 			if strings.Contains(<-offers, "a=candidate:") {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -23,7 +23,7 @@ func TestViewerSendsCloseNotify(t *testing.T) {
 				r.report()
 			}
 			_ = r.dtls.Close()
-			r.ended(session.CausePeerClosed)
+			r.ended(diagnosis.CausePeerClosed)
 		})
 	}
 	for name, o := range map[string]viewerOptions{"pion": {}, "pion, as DTLS server": {offer: passive}} {
@@ -34,7 +34,7 @@ func TestViewerSendsCloseNotify(t *testing.T) {
 			if err := w.pc.Close(); err != nil {
 				t.Error(err)
 			}
-			w.ended(session.CausePeerClosed)
+			w.ended(diagnosis.CausePeerClosed)
 		})
 	}
 }
@@ -52,9 +52,9 @@ func TestGatewaySendsCloseNotify(t *testing.T) {
 			if report {
 				r.report()
 			}
-			r.session.Close(session.CauseKicked)
+			r.session.Close(diagnosis.CauseKicked)
 			r.awaitCloseNotify()
-			r.ended(session.CauseKicked)
+			r.ended(diagnosis.CauseKicked)
 		})
 	}
 	for name, o := range map[string]viewerOptions{"pion": {}, "pion, as DTLS server": {offer: passive}} {
@@ -63,10 +63,10 @@ func TestGatewaySendsCloseNotify(t *testing.T) {
 			w := view(t, table, o)
 			w.awaitConnected()
 			w.transport(webrtc.DTLSTransportStateConnected) // pion can miss an alert before that
-			w.session.Close(session.CauseDeleted)
+			w.session.Close(diagnosis.CauseDeleted)
 			w.transport(webrtc.DTLSTransportStateClosed)
-			w.ended(session.CauseDeleted)
-			if i := w.session.Info(); i.State != "ended" || i.Cause != session.CauseDeleted {
+			w.ended(diagnosis.CauseDeleted)
+			if i := w.session.Info(); i.State != "ended" || i.Cause != diagnosis.CauseDeleted {
 				t.Errorf("got %+v", i)
 			}
 		})
@@ -110,5 +110,5 @@ func TestForgedRecords(t *testing.T) {
 		t.Fatal("a forged record ended the session")
 	}
 	_ = r.dtls.Close()
-	r.ended(session.CausePeerClosed) // the sweeper retries the rate-limited alert
+	r.ended(diagnosis.CausePeerClosed) // the sweeper retries the rate-limited alert
 }

@@ -48,14 +48,14 @@ type DataHandler interface {
 // viewer's section for them is rejected and a publisher's offer is refused.
 func (t *Table) SetDataHandler(h DataHandler) { t.dataHandler.Store(&h) }
 
-// CheckPublish is like [Offer.CheckPublish], but allows a section for data channels if
+// CheckPublish is like [negotiate.Offer.CheckPublish], but allows a section for data channels if
 // the Table has a DataHandler.
-func (t *Table) CheckPublish(o *Offer) error {
-	offer := o.internal()
+func (t *Table) CheckPublish(o *negotiate.Offer) error {
+	offer := new(*o) // the caller's stays unchanged
 	if t.dataHandler.Load() != nil {
 		offer.AcceptData()
 	}
-	return exportError(offer.CheckPublish())
+	return offer.CheckPublish()
 }
 
 // acceptData accepts the offer's data channels if the handler does, and returns the

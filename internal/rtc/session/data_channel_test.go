@@ -11,6 +11,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -92,8 +93,8 @@ func TestViewerDataChannel(t *testing.T) {
 			w.awaitMedia(w.awaitConnected(), "media")
 			large := strings.Repeat("x", 64<<10)
 			c.exchange(large, large)
-			w.session.Close(session.CauseKicked)
-			w.ended(session.CauseKicked)
+			w.session.Close(diagnosis.CauseKicked)
+			w.ended(diagnosis.CauseKicked)
 			w.transport(webrtc.DTLSTransportStateClosed) // close_notify has a record number that is not a replay
 			if open := handler.open.Load(); open != 0 {
 				t.Errorf("%d handlers outlived the session", open)
@@ -116,7 +117,7 @@ func TestViewerWithDataChannelCloses(t *testing.T) {
 			if err := stop(w.pc.SCTP()); err != nil {
 				t.Fatal(err)
 			}
-			w.ended(session.CausePeerClosed)
+			w.ended(diagnosis.CausePeerClosed)
 		})
 	}
 }
@@ -160,11 +161,11 @@ func TestViewerWithoutSCTP(t *testing.T) {
 	if err := r.dtls.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r.ended(session.CausePeerClosed)
+	r.ended(diagnosis.CausePeerClosed)
 
 	r = join()
-	r.session.Close(session.CauseKicked)
-	r.ended(session.CauseKicked)
+	r.session.Close(diagnosis.CauseKicked)
+	r.ended(diagnosis.CauseKicked)
 	var err error
 	for _ = r.dtls.SetReadDeadline(time.Now().Add(waitTimeout)); err == nil; { // INIT may have been repeated
 		_, err = r.dtls.Read(make([]byte, 2048))
@@ -192,7 +193,7 @@ func TestDataChannelLimits(t *testing.T) {
 	for range 12 {
 		createChannel(t, w.pc)
 	}
-	w.ended(session.CauseTooMany)
+	w.ended(diagnosis.CauseTooMany)
 }
 
 // A viewer whose offer has no section for data channels is not affected by the handler.
@@ -221,11 +222,11 @@ func BenchmarkOpenViewer(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				s, err := table.OpenViewer(offer, session.ViewerSetup{Closed: func(session.Cause) {}})
+				s, err := table.OpenViewer(offer, session.ViewerSetup{Closed: func(diagnosis.Cause) {}})
 				if err != nil {
 					b.Fatal(err)
 				}
-				s.Close(session.CauseDeleted)
+				s.Close(diagnosis.CauseDeleted)
 				<-s.Done()
 			}
 		})

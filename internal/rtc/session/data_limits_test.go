@@ -10,14 +10,16 @@ import (
 	"github.com/pion/sctp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/transport"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // dataPeer is a publisher or viewer that has connected with data channels.
 type dataPeer struct {
 	pc    *webrtc.PeerConnection
-	ended func(session.Cause)
+	ended func(diagnosis.Cause)
 }
 
 // dataRoles open a session whose client has called prepare before its offer.
@@ -86,7 +88,7 @@ func TestTooManyNegotiatedChannels(t *testing.T) {
 			for id := range uint16(16) {
 				_ = negotiatedChannel(t, peer.pc, 100+id).SendText("x") // the session ends only after the last
 			}
-			peer.ended(session.CauseTooMany)
+			peer.ended(diagnosis.CauseTooMany)
 		})
 	}
 }
@@ -95,10 +97,10 @@ func TestTooManyNegotiatedChannels(t *testing.T) {
 // node discards it, and so still reads the close_notify that follows.
 func TestDataOfPublisherWithoutChannelsIsDiscarded(t *testing.T) {
 	t.Parallel()
-	table, closed := newTable(t, nil), make(chan session.Cause, 1)
+	table, closed := newTable(t, nil), make(chan diagnosis.Cause, 1)
 	offer := parseOffer(t, strings.Replace(string(rawOfferText(t)), "recvonly", "sendonly", 1))
 	s, err := table.OpenPublisher(offer, session.PublisherSetup{
-		Connected: func() error { return nil }, Track: func(*session.IncomingTrack) {}, Closed: func(c session.Cause) { closed <- c },
+		Connected: func() error { return nil }, Track: func(*transport.IncomingTrack) {}, Closed: func(c diagnosis.Cause) { closed <- c },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +119,7 @@ func TestDataOfPublisherWithoutChannelsIsDiscarded(t *testing.T) {
 	if err := r.dtls.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r.ended(session.CausePeerClosed)
+	r.ended(diagnosis.CausePeerClosed)
 }
 
 // fragmentingConn turns every message that it sends into a middle fragment of one message.
@@ -165,5 +167,5 @@ func TestEndlessMessageEndsTheAssociation(t *testing.T) {
 		return err != nil
 	})
 	_ = association.Close() // it has ended already
-	r.ended(session.CausePeerClosed)
+	r.ended(diagnosis.CausePeerClosed)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
@@ -27,8 +28,8 @@ func (fakeTransport) Sweep(time.Time)      {}
 func (fakeTransport) Info() transport.Info { return transport.Info{} }
 
 func (fakeTransport) Usage() transport.Usage                                { return transport.Usage{} }
-func (fakeTransport) Diagnose(time.Time) transport.Cause                    { return "" }
-func (fakeTransport) Refine(c transport.Cause, _ time.Time) transport.Cause { return c }
+func (fakeTransport) Diagnose(time.Time) diagnosis.Cause                    { return "" }
+func (fakeTransport) Refine(c diagnosis.Cause, _ time.Time) diagnosis.Cause { return c }
 
 func (e fakeTransport) Close() {
 	if e.closing != nil {
@@ -48,7 +49,7 @@ func openFake(t *testing.T, e fakeTransport) (*Table, *Session) {
 			t.Error(err)
 		}
 	})
-	s := table.newSession("", RolePublisher, Labels{}, func(Cause) {})
+	s := table.newSession("", RolePublisher, Labels{}, func(diagnosis.Cause) {})
 	s.setRemoteDescription(&negotiate.Offer{})
 	if err := table.add(s, e, nil); err != nil {
 		t.Fatal(err)
@@ -73,7 +74,7 @@ func TestDeleteIsVisibleAtOnce(t *testing.T) {
 			table, s := openFake(t, fakeTransport{closing: func() { <-released }})
 			table.deleteTimeout = time.Hour // so that the timeout cannot end the wait
 			if before == "ending" {
-				s.end(CausePeerClosed)
+				s.end(diagnosis.CausePeerClosed)
 			}
 			go func() {
 				for !s.hasEnded() {
@@ -110,12 +111,12 @@ func TestDeleteTimeout(t *testing.T) {
 func TestRestartOfEndingSession(t *testing.T) {
 	var s *Session
 	failure := errors.New("closed below")
-	_, s = openFake(t, fakeTransport{refuse: func() error { s.end(CausePeerClosed); return failure }})
-	if _, _, err := s.Restart(&Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, ErrNotFound) {
+	_, s = openFake(t, fakeTransport{refuse: func() error { s.end(diagnosis.CausePeerClosed); return failure }})
+	if _, _, err := s.Restart(&negotiate.Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, ErrNotFound) {
 		t.Errorf("got %v, want %v", err, ErrNotFound)
 	}
 	_, s = openFake(t, fakeTransport{refuse: func() error { return failure }})
-	if _, _, err := s.Restart(&Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, failure) {
+	if _, _, err := s.Restart(&negotiate.Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, failure) {
 		t.Errorf("got %v, want %v", err, failure)
 	}
 }

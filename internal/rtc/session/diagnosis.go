@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/sluicemedia/sluice/internal/rtc/transport"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // The rate (per second) and burst of log lines about session problems. Without a limit,
@@ -29,11 +29,11 @@ func (s *Session) poll(now time.Time) {
 // updateProblem determines the session's current problem. It logs the first occurrence
 // of each cause and the first recovery from it.
 func (s *Session) updateProblem(now time.Time) {
-	c := Cause(s.transport.Diagnose(now))
+	c := s.transport.Diagnose(now)
 	if c == "" && s.diagnose != nil && s.isLive() {
-		c = Cause(s.transport.Refine(transport.Cause(s.diagnose(now)), now))
+		c = s.transport.Refine(s.diagnose(now), now)
 		if s.t.isOverloaded() && s.isExplainedByOverload(c) {
-			c = CauseNodeOverloaded
+			c = diagnosis.CauseNodeOverloaded
 		}
 	}
 	s.mu.Lock()
@@ -50,7 +50,7 @@ func (s *Session) updateProblem(now time.Time) {
 	shouldLog := c != "" && s.logged[subject] == 0 || c == "" && s.logged[subject] == 1
 	if shouldLog {
 		if s.logged == nil {
-			s.logged = make(map[Cause]uint8, 1)
+			s.logged = make(map[diagnosis.Cause]uint8, 1)
 		}
 		s.logged[subject]++
 	}
@@ -64,12 +64,12 @@ func (t *Table) isOverloaded() bool { return t.cfg.Overloaded != nil && t.cfg.Ov
 
 // isExplainedByOverload reports whether an overload of the node replaces a cause. Viewers without a
 // cause get it only from Info, because their events would add to the load.
-func (s *Session) isExplainedByOverload(c Cause) bool {
-	return c == CauseGaps || c == CauseTooSlow || c == CauseLossy || c == "" && s.role == RolePublisher
+func (s *Session) isExplainedByOverload(c diagnosis.Cause) bool {
+	return c == diagnosis.CauseGaps || c == diagnosis.CauseTooSlow || c == diagnosis.CauseLossy || c == "" && s.role == RolePublisher
 }
 
 // logProblem logs that a problem has appeared or cleared.
-func (s *Session) logProblem(c Cause, appeared bool) {
+func (s *Session) logProblem(c diagnosis.Cause, appeared bool) {
 	log, message := s.t.log.Info, "session recovered"
 	if appeared {
 		message = "session has a problem"
@@ -82,11 +82,11 @@ func (s *Session) logProblem(c Cause, appeared bool) {
 }
 
 // statusLocked returns the state and cause to report. The caller holds s.mu.
-func (s *Session) statusLocked() (state string, c Cause) {
+func (s *Session) statusLocked() (state string, c diagnosis.Cause) {
 	if s.state == stateEnded {
 		return s.state.String(), s.cause
 	}
-	if s.state == stateLive && s.problem.silent() {
+	if s.state == stateLive && s.problem.IsSilent() {
 		return "silent", s.problem
 	}
 	return s.state.String(), s.problem

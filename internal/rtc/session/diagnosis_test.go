@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/rtc/transport"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
@@ -19,8 +19,8 @@ type fakeDiagnosis struct {
 	cause *atomic.Value // a Cause
 }
 
-func (a fakeDiagnosis) Diagnose(time.Time) transport.Cause {
-	return transport.Cause(a.cause.Load().(Cause))
+func (a fakeDiagnosis) Diagnose(time.Time) diagnosis.Cause {
+	return a.cause.Load().(diagnosis.Cause)
 }
 
 // A problem appears in and disappears from the session's status, and is logged only
@@ -37,14 +37,14 @@ func TestProblemsAppearAndClear(t *testing.T) {
 		}
 	}()
 	var network, media atomic.Value // the sweeper reads them too
-	network.Store(Cause(""))
-	media.Store(Cause(""))
-	s := table.newSession("", RolePublisher, Labels{Room: "demo"}, func(Cause) {})
-	s.diagnose = func(time.Time) Cause { return media.Load().(Cause) }
+	network.Store(diagnosis.Cause(""))
+	media.Store(diagnosis.Cause(""))
+	s := table.newSession("", RolePublisher, Labels{Room: "demo"}, func(diagnosis.Cause) {})
+	s.diagnose = func(time.Time) diagnosis.Cause { return media.Load().(diagnosis.Cause) }
 	if err := table.add(s, fakeDiagnosis{cause: &network}, nil); err != nil {
 		t.Fatal(err)
 	}
-	shows := func(what, state string, cause Cause, troubled int) {
+	shows := func(what, state string, cause diagnosis.Cause, troubled int) {
 		t.Helper()
 		s.poll(time.Now())
 		if i := s.Info(); i.State != state || i.Cause != cause {
@@ -59,25 +59,25 @@ func TestProblemsAppearAndClear(t *testing.T) {
 			t.Errorf("%s: got %d troubled sessions, want %d", what, n, troubled)
 		}
 	}
-	media.Store(CauseNoRTP)
+	media.Store(diagnosis.CauseNoRTP)
 	shows("before it is connected media does not matter", "connecting", "", 0)
-	network.Store(CauseNoICE)
-	shows("not reached", "connecting", CauseNoICE, 1)
-	network.Store(Cause(""))
+	network.Store(diagnosis.CauseNoICE)
+	shows("not reached", "connecting", diagnosis.CauseNoICE, 1)
+	network.Store(diagnosis.Cause(""))
 	s.markLive("")
-	shows("without media", "silent", CauseNoRTP, 1)
-	media.Store(CauseNoKeyframe)
-	shows("with media", "live", CauseNoKeyframe, 1)
+	shows("without media", "silent", diagnosis.CauseNoRTP, 1)
+	media.Store(diagnosis.CauseNoKeyframe)
+	shows("with media", "live", diagnosis.CauseNoKeyframe, 1)
 	for range 5 {
-		media.Store(Cause(""))
+		media.Store(diagnosis.Cause(""))
 		shows("recovered", "live", "", 0)
-		media.Store(CauseNoKeyframe)
-		shows("problem again", "live", CauseNoKeyframe, 1)
+		media.Store(diagnosis.CauseNoKeyframe)
+		shows("problem again", "live", diagnosis.CauseNoKeyframe, 1)
 	}
-	s.end(CauseDeleted)
+	s.end(diagnosis.CauseDeleted)
 	<-s.done
-	shows("ended", "ended", CauseDeleted, 0)
-	if i, err := table.Status(s.ID()); err != nil || i.State != "ended" || i.Cause != CauseDeleted || i.ID != PublicID(s.ID()) || i.Labels.Room != "demo" {
+	shows("ended", "ended", diagnosis.CauseDeleted, 0)
+	if i, err := table.Status(s.ID()); err != nil || i.State != "ended" || i.Cause != diagnosis.CauseDeleted || i.ID != PublicID(s.ID()) || i.Labels.Room != "demo" {
 		t.Errorf("got %+v (%v) for an ended session", i, err)
 	}
 	for line, want := range map[string]int{
@@ -93,7 +93,7 @@ func TestProblemsAppearAndClear(t *testing.T) {
 func TestProblemLogIsRateLimited(t *testing.T) {
 	var log bytes.Buffer
 	var cause atomic.Value
-	cause.Store(CauseSilent)
+	cause.Store(diagnosis.CauseSilent)
 	table := &Table{log: slog.New(slog.NewTextHandler(&log, nil)), problemLogs: newProblemLogLimiter()}
 	for range 10 * problemLogBurst {
 		s := table.newSession("n1.secretsecret", RoleViewer, Labels{}, nil)

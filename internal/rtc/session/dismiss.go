@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
 
@@ -12,7 +13,7 @@ import (
 // A viewer gets 403 for its next consent check (RFC 7675 section 5.2) and a fatal DTLS alert. ffmpeg,
 // which notices neither, gets no more responses to its checks and gives up after 30 s. Other
 // sessions end as with Close.
-func (s *Session) Dismiss(c Cause, limit time.Duration) {
+func (s *Session) Dismiss(c diagnosis.Cause, limit time.Duration) {
 	s.mu.Lock()
 	isFirst := s.dismissal == "" && s.state != stateEnded
 	if isFirst {
@@ -49,13 +50,13 @@ func (s *Session) viewerTransport() *transport.Viewer {
 }
 
 // isPeerGone reports whether a session with this cause was ended or abandoned by its client.
-func isPeerGone(c Cause) bool {
-	return c == CauseDeleted || c == CausePeerClosed || c == CauseConsentLost
+func isPeerGone(c diagnosis.Cause) bool {
+	return c == diagnosis.CauseDeleted || c == diagnosis.CausePeerClosed || c == diagnosis.CauseConsentLost
 }
 
 // endDismissal returns the cause to record for a session that ends with c. If the client has left
 // because it was dismissed, that is the cause of the dismissal. The caller holds s.mu.
-func (s *Session) endDismissal(c Cause) Cause {
+func (s *Session) endDismissal(c diagnosis.Cause) diagnosis.Cause {
 	if s.dismissalTimer != nil {
 		s.dismissalTimer.Stop()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -23,8 +23,8 @@ func TestDismissedViewerEndsAtItsNextCheck(t *testing.T) {
 			t.Parallel()
 			w := view(t, newTable(t, nil), viewerOptions{})
 			w.awaitMedia(w.awaitConnected(), "before")
-			w.session.Dismiss(session.CauseDrained, limit)
-			w.ended(session.CauseDrained)
+			w.session.Dismiss(diagnosis.CauseDrained, limit)
+			w.ended(diagnosis.CauseDrained)
 			w.transport(webrtc.DTLSTransportStateClosed)
 		})
 	}
@@ -55,9 +55,9 @@ func TestOnlyDismissedViewerGetsAFatalAlert(t *testing.T) {
 		r.join()
 		r.report()
 		if isDismissed {
-			r.session.Dismiss(session.CauseDrained, 0)
+			r.session.Dismiss(diagnosis.CauseDrained, 0)
 		} else {
-			r.session.Close(session.CauseDrained)
+			r.session.Close(diagnosis.CauseDrained)
 		}
 		r.awaitCloseNotify()
 		if got := r.dtlsLog.sawFatalAlert.Load(); got != isDismissed {
@@ -69,8 +69,8 @@ func TestOnlyDismissedViewerGetsAFatalAlert(t *testing.T) {
 func TestDismissedPublisherIsClosed(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
-	p.session.Dismiss(session.CauseDrained, time.Hour)
-	p.ended(session.CauseDrained)
+	p.session.Dismiss(diagnosis.CauseDrained, time.Hour)
+	p.ended(diagnosis.CauseDrained)
 }
 
 // asFFmpeg gives an offer the session name of ffmpeg, and RTX.
@@ -87,18 +87,18 @@ func TestDismissedFFmpegIsReceivedUntilItLeaves(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{offer: asFFmpeg}).awaitConnected()
 	in := p.track("video")
-	p.session.Dismiss(session.CauseDrained, time.Hour)
+	p.session.Dismiss(diagnosis.CauseDrained, time.Hour)
 	seq := p.send("video", "after")
 	p.read(in, func(packet *rtp.Packet) bool { return packet.SequenceNumber >= seq })
 	if err := p.pc.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p.ended(session.CauseDrained)
+	p.ended(diagnosis.CauseDrained)
 }
 
 func TestDismissalHasALimit(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{offer: asFFmpeg}).awaitConnected()
-	p.session.Dismiss(session.CauseDrained, time.Millisecond)
-	testwait.Eventually(t, "the session has ended", func() bool { return p.session.Info().Cause == session.CauseDrained })
+	p.session.Dismiss(diagnosis.CauseDrained, time.Millisecond)
+	testwait.Eventually(t, "the session has ended", func() bool { return p.session.Info().Cause == diagnosis.CauseDrained })
 }

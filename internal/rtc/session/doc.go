@@ -1,10 +1,9 @@
 // Package session implements what WHIP (RFC 9725) and WHEP have in common: sessions, their
-// URLs, offers and answers, and a client.
+// URLs, offers and answers.
 //
 // A Table holds the sessions of one node. It admits offers, serves PATCH and DELETE, reports
-// events and diagnoses sessions that are not working. Internal packages do the rest:
-// negotiate handles SDP, mux owns the media socket, transport runs ICE, DTLS and SRTP, and
-// whipclient implements Client.
+// events and diagnoses sessions that are not working. The packages beside it do the rest:
+// negotiate handles SDP, mux owns the media socket, and transport runs ICE, DTLS and SRTP.
 //
 // A Table runs the socket's read loop, a sweeper that visits each session about once a
 // second, and one goroutine for each session that is ending. Table.Close waits for these and

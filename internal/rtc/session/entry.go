@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
@@ -28,8 +29,8 @@ type Session struct {
 	patches      *patchHandler
 
 	transport mediaTransport // set before the session is added to the Table
-	closed    func(Cause)
-	diagnose  func(time.Time) Cause // diagnoses the media; may be nil
+	closed    func(diagnosis.Cause)
+	diagnose  func(time.Time) diagnosis.Cause // diagnoses the media; may be nil
 	done      chan struct{}
 	position  wheelPosition // in the Table's wheel; guarded by the Table's lock
 
@@ -48,16 +49,16 @@ type Session struct {
 	remote  negotiate.Credentials
 	reply   []byte // response body of the last ICE restart
 	state   state
-	cause   Cause           // why the session ended
-	problem Cause           // what is currently wrong
-	logged  map[Cause]uint8 // 1: the problem was logged; 2: the recovery was logged too
+	cause   diagnosis.Cause           // why the session ended
+	problem diagnosis.Cause           // what is currently wrong
+	logged  map[diagnosis.Cause]uint8 // 1: the problem was logged; 2: the recovery was logged too
 	profile string
 
 	connected time.Time // when the DTLS handshake completed
 	restarted time.Time // time of the last ICE restart
 
-	dismissal      Cause       // see Dismiss; "" before it
-	dismissalTimer *time.Timer // may be nil
+	dismissal      diagnosis.Cause // see Dismiss; "" before it
+	dismissalTimer *time.Timer     // may be nil
 }
 
 type state uint8
@@ -75,7 +76,7 @@ func (s state) String() string {
 
 // newSession creates a session that is not yet in the Table. The caller must call
 // setRemoteDescription before the session handles a PATCH.
-func (t *Table) newSession(id string, role Role, l Labels, closed func(Cause)) *Session {
+func (t *Table) newSession(id string, role Role, l Labels, closed func(diagnosis.Cause)) *Session {
 	id = cmp.Or(id, t.NewID())
 	return &Session{
 		t: t, id: id, publicID: PublicID(id),
@@ -153,7 +154,7 @@ func (s *Session) Done() <-chan struct{} { return s.done }
 
 // Close ends the session with cause c and sends close_notify to the peer. It returns
 // immediately; use Done to wait for completion.
-func (s *Session) Close(c Cause) { s.end(c) }
+func (s *Session) Close(c diagnosis.Cause) { s.end(c) }
 
 // Info returns a snapshot of the session.
 func (s *Session) Info() Info {
@@ -161,7 +162,7 @@ func (s *Session) Info() Info {
 	i := Info{ID: s.publicID, Role: s.role, Labels: s.labels, Since: s.since, Profile: s.profile}
 	i.State, i.Cause = s.statusLocked()
 	if s.state == stateLive && i.Cause == "" && s.t.isOverloaded() {
-		i.Cause = CauseNodeOverloaded
+		i.Cause = diagnosis.CauseNodeOverloaded
 	}
 	s.mu.Unlock()
 	ti := s.transport.Info()
@@ -176,11 +177,11 @@ func (s *Session) Info() Info {
 // fragment with the gateway's new credentials and all candidates, and the new entity
 // tag. Repeating the call with the same credentials returns the same result. On error,
 // the old ICE session continues.
-func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
+func (s *Session) Restart(f *negotiate.Fragment) (reply []byte, etag string, err error) {
 	s.restartMu.Lock()
 	defer s.restartMu.Unlock()
 	s.mu.Lock()
-	repeated, ended := s.reply != nil && s.remote == f.credentials(), s.state == stateEnded
+	repeated, ended := s.reply != nil && s.remote == f.Credentials(), s.state == stateEnded
 	reply, etag = s.reply, s.etag
 	s.mu.Unlock()
 	switch {
@@ -189,7 +190,7 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 	case repeated:
 		return reply, etag, nil
 	}
-	local, err := s.transport.Restart(f.credentials())
+	local, err := s.transport.Restart(f.Credentials())
 	if err != nil {
 		if s.hasEnded() || errors.Is(err, transport.ErrClosed) { // the restart failed because the session ended meanwhile
 			return nil, "", ErrNotFound
@@ -226,7 +227,7 @@ func (s *Session) hasEnded() bool {
 }
 
 // currentStatus returns the state and cause to report.
-func (s *Session) currentStatus() (state string, c Cause) {
+func (s *Session) currentStatus() (state string, c diagnosis.Cause) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.statusLocked()
@@ -287,7 +288,7 @@ func (s *Session) markLive(profile string) {
 
 // end ends the session and returns immediately. Any goroutine may call it; only the
 // first cause is recorded.
-func (s *Session) end(c Cause) {
+func (s *Session) end(c diagnosis.Cause) {
 	s.mu.Lock()
 	if s.state == stateEnded {
 		s.mu.Unlock()
@@ -309,7 +310,7 @@ func (s *Session) end(c Cause) {
 
 // finish closes the transport and runs the last callbacks. It runs on a goroutine of
 // the Table.
-func (s *Session) finish(c Cause) {
+func (s *Session) finish(c diagnosis.Cause) {
 	defer s.t.finished(s)
 	s.t.noteTransport(s.id, s.transport.Usage().Transport)
 	if v := s.viewerTransport(); v != nil && !isPeerGone(c) {
@@ -325,7 +326,7 @@ func (s *Session) finish(c Cause) {
 }
 
 // logEnd logs the summary of a session that has ended.
-func (s *Session) logEnd(c Cause) {
+func (s *Session) logEnd(c diagnosis.Cause) {
 	i := s.Info()
 	attrs := []any{
 		slog.String("session", s.publicID), slog.String("role", string(s.role)), slog.String("room", s.labels.Room),

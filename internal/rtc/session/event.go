@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // EventType is the kind of an Event.
@@ -24,13 +26,13 @@ type Event struct {
 	Session string // see PublicID
 	Role    Role
 	Labels  Labels
-	State   string // see Info.State
-	Cause   Cause  // see Info.Cause
+	State   string          // see Info.State
+	Cause   diagnosis.Cause // see Info.Cause
 	// For Changed, the state and cause of the previous event.
 	StateBefore string
-	CauseBefore Cause
+	CauseBefore diagnosis.Cause
 	// Close ends the session and returns immediately.
-	Close func(Cause)
+	Close func(diagnosis.Cause)
 	// Connected reports whether the session is connected at the time of the call.
 	Connected func() bool
 	// Usage returns the session's usage at the time of the call. After Left it is final.
@@ -56,14 +58,14 @@ func newChangeLimiter() *rate.Limiter { return rate.NewLimiter(changeRate, chang
 type eventState struct {
 	mu    sync.Mutex // guards the fields below; taken before the Table's lock
 	state string     // "" before Joined and after Left
-	cause Cause
+	cause diagnosis.Cause
 	at    time.Time // time of the last Changed event
 
 	transport string // the first one, or the last that was reported to Config.OnTransport
 }
 
 // emit calls Config.OnEvent. The caller holds s.events.mu.
-func (s *Session) emit(kind EventType, now time.Time, state string, c Cause) {
+func (s *Session) emit(kind EventType, now time.Time, state string, c diagnosis.Cause) {
 	s.t.cfg.OnEvent(Event{
 		Type: kind, Time: now, Session: s.publicID, Role: s.role, Labels: s.labels, State: state, Cause: c, Close: s.Close,
 		StateBefore: s.events.state, CauseBefore: s.events.cause, Connected: s.isLive, Usage: s.usage,
@@ -100,7 +102,7 @@ func (s *Session) emitChanged(now time.Time) {
 }
 
 // emitLeft emits the last event of a session.
-func (s *Session) emitLeft(c Cause) {
+func (s *Session) emitLeft(c diagnosis.Cause) {
 	if s.t.cfg.OnEvent == nil {
 		return
 	}

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // eventRecorder records the events of a table.
@@ -61,11 +63,11 @@ func TestSessionEvents(t *testing.T) {
 	l := &eventRecorder{}
 	table := newRecordedTable(t, l)
 	var network, media atomic.Value // the sweeper reads them too
-	network.Store(Cause(""))
-	media.Store(Cause(""))
+	network.Store(diagnosis.Cause(""))
+	media.Store(diagnosis.Cause(""))
 	labels := Labels{Room: "demo", Publication: "main", Identity: "ann", Name: "Ann"}
-	s := table.newSession("", RolePublisher, labels, func(Cause) {})
-	s.diagnose = func(time.Time) Cause { return media.Load().(Cause) }
+	s := table.newSession("", RolePublisher, labels, func(diagnosis.Cause) {})
+	s.diagnose = func(time.Time) diagnosis.Cause { return media.Load().(diagnosis.Cause) }
 	if err := table.add(s, fakeDiagnosis{cause: &network}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -75,14 +77,14 @@ func TestSessionEvents(t *testing.T) {
 	s.markLive("")
 	sample(time.Minute)
 	sample(time.Minute)
-	media.Store(CauseNoRTP)
+	media.Store(diagnosis.CauseNoRTP)
 	sample(time.Minute)
-	media.Store(Cause(""))
+	media.Store(diagnosis.Cause(""))
 	sample(changeInterval / 2) // too soon after the last change
-	media.Store(CauseNoKeyframe)
+	media.Store(diagnosis.CauseNoKeyframe)
 	sample(changeInterval)
-	s.Close(CauseKicked)
-	s.Close(CauseDeleted)
+	s.Close(diagnosis.CauseKicked)
+	s.Close(diagnosis.CauseDeleted)
 	<-s.Done()
 	sample(time.Minute)
 	want := []string{"joined connecting ", "changed live ", "changed silent no-rtp", "changed live no-keyframe", "left ended kicked"}
@@ -105,15 +107,15 @@ func TestEventsAreInOrder(t *testing.T) {
 	ended := make(chan struct{})
 	l.hook = func(e Event) {
 		if e.Type == Joined {
-			s.Close(CausePeerClosed)
+			s.Close(diagnosis.CausePeerClosed)
 			close(ended)
 			s.t.mu.Lock() // the callback runs without the table's lock
 			defer s.t.mu.Unlock()
 		}
 	}
 	var healthy atomic.Value
-	healthy.Store(Cause(""))
-	s = table.newSession("", RoleViewer, Labels{}, func(Cause) {})
+	healthy.Store(diagnosis.Cause(""))
+	s = table.newSession("", RoleViewer, Labels{}, func(diagnosis.Cause) {})
 	if err := table.add(s, fakeDiagnosis{cause: &healthy}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -123,8 +125,8 @@ func TestEventsAreInOrder(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	l.hook = nil
-	failed := table.newSession("", RoleViewer, Labels{}, func(Cause) {})
-	failed.end(CauseDTLSFailed)
+	failed := table.newSession("", RoleViewer, Labels{}, func(diagnosis.Cause) {})
+	failed.end(diagnosis.CauseDTLSFailed)
 	if err := table.add(failed, fakeDiagnosis{cause: &healthy}, nil); !errors.Is(err, ErrNotFound) {
 		t.Fatalf("got %v, want ErrNotFound", err)
 	}
@@ -138,14 +140,14 @@ func TestEventsAreRateLimited(t *testing.T) {
 	l := &eventRecorder{}
 	table := newRecordedTable(t, l)
 	var cause atomic.Value
-	cause.Store(Cause(""))
+	cause.Store(diagnosis.Cause(""))
 	var all []*Session
 	for range changeBurst + 100 {
 		s := &Session{t: table, role: RoleViewer, publicID: "n1.x", state: stateLive, transport: fakeDiagnosis{cause: &cause}}
 		s.emitJoined()
 		all = append(all, s)
 	}
-	cause.Store(CauseNoICE)
+	cause.Store(diagnosis.CauseNoICE)
 	changed := func(now time.Time) int {
 		for _, s := range all {
 			s.poll(now)

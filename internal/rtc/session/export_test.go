@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/pending"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
@@ -88,7 +89,7 @@ func (s *Session) LastReceived() time.Time {
 // ChecksRefused reports whether a publisher has sent a connectivity check that was refused.
 func (s *Session) ChecksRefused() bool {
 	_, cause := transport.InspectPublisher(s.transport.(*transport.Publisher))
-	return cause == transport.CauseICERefused
+	return cause == diagnosis.CauseICERefused
 }
 
 // Slots returns the number of slots in the wheel.
@@ -114,14 +115,14 @@ func (t *Table) TCPConns() int { return t.tcp.Len() }
 
 // PatchAlone returns a function that sends a PATCH to a fake session without a
 // transport.
-func PatchAlone(o *Offer) func(body string) (*httptest.ResponseRecorder, error) {
-	return patchAlone(o, fakeTarget{newPatchHandler(o.internal()).offered})
+func PatchAlone(o *negotiate.Offer) func(body string) (*httptest.ResponseRecorder, error) {
+	return patchAlone(o, fakeTarget{newPatchHandler(o).offered})
 }
 
 // PatchSlowly is like PatchAlone but makes restarts slow. The overlaps function counts
 // the requests that were evaluated during a restart.
-func PatchSlowly(o *Offer) (patch func(body string) (*httptest.ResponseRecorder, error), overlaps func() int64) {
-	s := &slowTarget{fakeTarget: fakeTarget{newPatchHandler(o.internal()).offered}}
+func PatchSlowly(o *negotiate.Offer) (patch func(body string) (*httptest.ResponseRecorder, error), overlaps func() int64) {
+	s := &slowTarget{fakeTarget: fakeTarget{newPatchHandler(o).offered}}
 	return patchAlone(o, s), s.overlaps.Load
 }
 
@@ -135,7 +136,7 @@ func (s *slowTarget) ETag() string {
 	return s.fakeTarget.ETag()
 }
 
-func (s *slowTarget) Restart(*Fragment) ([]byte, string, error) {
+func (s *slowTarget) Restart(*negotiate.Fragment) ([]byte, string, error) {
 	s.restarting.Add(1)
 	defer s.restarting.Add(-1)
 	for range 1000 {
@@ -144,8 +145,8 @@ func (s *slowTarget) Restart(*Fragment) ([]byte, string, error) {
 	return nil, s.fakeTarget.ETag(), nil
 }
 
-func patchAlone(o *Offer, s patchTarget) func(body string) (*httptest.ResponseRecorder, error) {
-	p := newPatchHandler(o.internal())
+func patchAlone(o *negotiate.Offer, s patchTarget) func(body string) (*httptest.ResponseRecorder, error) {
+	p := newPatchHandler(o)
 	return func(body string) (*httptest.ResponseRecorder, error) {
 		r := httptest.NewRequest(http.MethodPatch, "/", strings.NewReader(body))
 		r.Header.Set("Content-Type", typeFragment)
@@ -157,6 +158,6 @@ func patchAlone(o *Offer, s patchTarget) func(body string) (*httptest.ResponseRe
 
 type fakeTarget struct{ remote negotiate.Credentials }
 
-func (fakeTarget) ETag() string                               { return `"tag"` }
-func (fakeTarget) Restart(*Fragment) ([]byte, string, error)  { return nil, "", ErrClosed }
-func (i fakeTarget) remoteCredentials() negotiate.Credentials { return i.remote }
+func (fakeTarget) ETag() string                                        { return `"tag"` }
+func (fakeTarget) Restart(*negotiate.Fragment) ([]byte, string, error) { return nil, "", ErrClosed }
+func (i fakeTarget) remoteCredentials() negotiate.Credentials          { return i.remote }

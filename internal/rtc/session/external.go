@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
@@ -17,8 +18,8 @@ type ExternalSetup struct {
 	Remote    netip.Addr
 	Transport string        // TransportTCP or TransportUDP
 	Bytes     func() uint64 // see Usage.Bytes; any goroutine may call it at any time
-	Closed    func(Cause)
-	Diagnose  func(now time.Time) Cause // see PublisherSetup.Diagnose
+	Closed    func(diagnosis.Cause)
+	Diagnose  func(now time.Time) diagnosis.Cause // see PublisherSetup.Diagnose
 }
 
 // OpenExternal opens a session that is connected from the start and has no timeouts. It
@@ -45,8 +46,8 @@ func (external) Restart(negotiate.Credentials) (negotiate.Credentials, error) {
 }
 
 func (external) Sweep(time.Time)                                       {}
-func (external) Diagnose(time.Time) transport.Cause                    { return "" }
-func (external) Refine(c transport.Cause, _ time.Time) transport.Cause { return c }
+func (external) Diagnose(time.Time) diagnosis.Cause                    { return "" }
+func (external) Refine(c diagnosis.Cause, _ time.Time) diagnosis.Cause { return c }
 func (e external) Info() transport.Info                                { return transport.Info{Transport: e.name} }
 func (external) Close()                                                {}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -20,7 +21,7 @@ func TestNoCertificate(t *testing.T) {
 	r.check(checkOption{nominate: true})
 	handshakeErr := make(chan error, 1)
 	go func() { handshakeErr <- r.handshake() }()
-	r.ended(session.CauseDTLSTimeout)
+	r.ended(diagnosis.CauseDTLSTimeout)
 	_ = r.pipe.Close()
 	if err := <-handshakeErr; err == nil {
 		t.Error("a handshake without a certificate passed")

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -42,7 +43,7 @@ func TestHandshakesWaitInOrder(t *testing.T) {
 	if st := table.Stats(); st.Handshakes.UnderWay != 1 || st.Drops["too_many_handshakes"] != 0 {
 		t.Errorf("got %+v, %v", st.Handshakes, st.Drops)
 	}
-	first.session.Close(session.CauseKicked)
+	first.session.Close(diagnosis.CauseKicked)
 	for range waiting {
 		if err := <-handshakeErr; err != nil {
 			t.Error(err)
@@ -61,7 +62,7 @@ func TestActiveHandshakeWaits(t *testing.T) {
 	table, first := occupied(t, 0)
 	w := view(t, table, viewerOptions{offer: passive})
 	testwait.Eventually(t, "the viewer is queued", func() bool { return w.session.Phase() == "waiting" })
-	first.session.Close(session.CauseKicked)
+	first.session.Close(diagnosis.CauseKicked)
 	w.awaitConnected()
 }
 
@@ -78,10 +79,10 @@ func TestWaitingViewerLeaves(t *testing.T) {
 		go func() { handshakeErr <- r.handshake(r.cert) }()
 		testwait.Eventually(t, "the viewer is queued", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
 	}
-	waiting[0].session.Close(session.CauseKicked)
-	waiting[0].ended(session.CauseKicked)
+	waiting[0].session.Close(diagnosis.CauseKicked)
+	waiting[0].ended(diagnosis.CauseKicked)
 	testwait.Eventually(t, "the viewer is dequeued", func() bool { return table.Stats().Handshakes.Waiting == 1 })
-	first.session.Close(session.CauseKicked)
+	first.session.Close(diagnosis.CauseKicked)
 	testwait.Eventually(t, "the next viewer connects", func() bool { return len(waiting[1].connected) == 1 })
 	_ = waiting[0].pipe.Close()
 	if a, b := <-handshakeErr, <-handshakeErr; a != nil && b != nil {
@@ -95,7 +96,7 @@ func TestStuckHandshakeMakesRoom(t *testing.T) {
 	table, first := occupied(t, 10*time.Millisecond)
 	next := openRaw(t, table)
 	next.join()
-	first.ended(session.CauseDTLSTimeout)
+	first.ended(diagnosis.CauseDTLSTimeout)
 }
 
 // The gateway buffers at most one datagram's worth of data for a waiting viewer.

@@ -10,6 +10,7 @@ import (
 	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -36,7 +37,7 @@ func TestWrongFingerprint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := view(t, newTable(t, nil), viewerOptions{offer: offer})
-			w.ended(session.CauseFingerprint)
+			w.ended(diagnosis.CauseFingerprint)
 			w.transport(webrtc.DTLSTransportStateFailed) // caused by the alert; pion's own timeout is 30 s
 			if i := w.session.Info(); i.Profile != "" {
 				t.Errorf("got %+v, want no SRTP profile", i)
@@ -68,7 +69,7 @@ func TestForeignCertificate(t *testing.T) {
 	r.check(checkOption{nominate: true})
 	// In DTLS 1.2 the client may finish before the server has verified its certificate.
 	_ = r.handshake(other)
-	r.ended(session.CauseFingerprint)
+	r.ended(diagnosis.CauseFingerprint)
 }
 
 // A ClientHello from an address that passed no check starts nothing.

@@ -17,7 +17,9 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -54,8 +56,8 @@ type testViewer struct {
 	table   *session.Table
 
 	connected chan *egress.Viewer
-	sections  []session.ViewerSection // valid once connected
-	closed    chan session.Cause
+	sections  []negotiate.ViewerSection // valid once connected
+	closed    chan diagnosis.Cause
 	packets   chan *rtp.Packet
 	source    *source
 }
@@ -75,7 +77,7 @@ func view(t *testing.T, table *session.Table, o viewerOptions) *testViewer {
 	t.Helper()
 	w := &testViewer{
 		t: t, table: table, pc: newPeer(t, o),
-		connected: make(chan *egress.Viewer, 1), closed: make(chan session.Cause, 1),
+		connected: make(chan *egress.Viewer, 1), closed: make(chan diagnosis.Cause, 1),
 		packets: make(chan *rtp.Packet, 64), source: &source{},
 	}
 	w.pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
@@ -104,14 +106,14 @@ func view(t *testing.T, table *session.Table, o viewerOptions) *testViewer {
 	if o.offer != nil {
 		text = o.offer(text)
 	}
-	parsed, err := session.ParseOffer([]byte(text))
+	parsed, err := negotiate.ParseOffer([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.session, err = table.OpenViewer(parsed, session.ViewerSetup{
 		Labels: session.Labels{Room: "demo", Publication: "main"},
 		Prefer: []webrtc.RTPCodecCapability{vp8},
-		Connected: func(v *egress.Viewer, sections []session.ViewerSection) {
+		Connected: func(v *egress.Viewer, sections []negotiate.ViewerSection) {
 			w.sections = sections
 			w.bind(v)
 			if o.connected != nil {
@@ -119,7 +121,7 @@ func view(t *testing.T, table *session.Table, o viewerOptions) *testViewer {
 			}
 			w.connected <- v
 		},
-		Closed: func(c session.Cause) { w.closed <- c },
+		Closed: func(c diagnosis.Cause) { w.closed <- c },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -217,7 +219,7 @@ func (w *testViewer) awaitConnected() *egress.Viewer {
 }
 
 // ended waits for the end of the session.
-func (w *testViewer) ended(want session.Cause) {
+func (w *testViewer) ended(want diagnosis.Cause) {
 	w.t.Helper()
 	select {
 	case c := <-w.closed:

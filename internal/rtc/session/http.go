@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
@@ -35,7 +36,7 @@ func ReadOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 		w.Header().Set("Accept-Post", typeSDP)
 		return nil, ErrMediaType
 	}
-	return readBody(w, r, ProblemMalformed)
+	return readBody(w, r, negotiate.ProblemMalformed)
 }
 
 // ReadNoOffer is like ReadOffer, but also accepts an empty body without a media type.
@@ -44,7 +45,7 @@ func ReadNoOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if r.Header.Get("Content-Type") != "" {
 		return ReadOffer(w, r)
 	}
-	body, err := readBody(w, r, ProblemMalformed)
+	body, err := readBody(w, r, negotiate.ProblemMalformed)
 	if err == nil && len(body) > 0 {
 		w.Header().Set("Accept-Post", typeSDP)
 		return nil, ErrMediaType
@@ -66,7 +67,7 @@ func ReadJSON(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	}
 	body, err = jsonbody.Normalize(body)
 	if malformed, ok := errors.AsType[*jsonbody.Error](err); ok {
-		return nil, &OfferError{Problem: ProblemJSON, Detail: malformed.Detail}
+		return nil, &negotiate.OfferError{Problem: ProblemJSON, Detail: malformed.Detail}
 	}
 	return body, err
 }
@@ -163,7 +164,7 @@ func (t *Table) Delete(w http.ResponseWriter, r *http.Request, id string) error 
 	s, err := t.Find(id)
 	switch {
 	case err == nil:
-		s.Close(CauseDeleted)
+		s.Close(diagnosis.CauseDeleted)
 	case !t.Ended(id):
 		return err
 	default:

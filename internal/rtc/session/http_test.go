@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -61,7 +62,7 @@ func TestReadOfferTruncated(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", io.MultiReader(strings.NewReader("v=0"), failingReader{}))
 	r.Header.Set("Content-Type", "application/sdp")
 	_, err := session.ReadOffer(httptest.NewRecorder(), r)
-	if problem(t, err) != session.ProblemMalformed {
+	if problem(t, err) != negotiate.ProblemMalformed {
 		t.Errorf("got %v", err)
 	}
 }

@@ -48,7 +48,7 @@ func newPatchHandler(o *negotiate.Offer) *patchHandler {
 // patchTarget is the part of a Session that a patchHandler uses.
 type patchTarget interface {
 	ETag() string
-	Restart(*Fragment) (reply []byte, etag string, err error)
+	Restart(*negotiate.Fragment) (reply []byte, etag string, err error)
 	remoteCredentials() negotiate.Credentials
 }
 
@@ -64,7 +64,7 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 		w.Header().Set("Accept-Patch", typeFragment)
 		return ErrMediaType
 	}
-	body, err := readBody(w, r, ProblemFragment)
+	body, err := readBody(w, r, negotiate.ProblemFragment)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 	if err != nil {
 		return err
 	}
-	f, err := ParseFragment(body)
+	f, err := negotiate.ParseFragment(body)
 	if err != nil {
 		return err
 	}
@@ -106,8 +106,8 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 // identify the ICE session and rule out a restart. It reports a malformed fragment as such, because
 // some clients carry on after 400, but not after 428.
 func checkWithoutIfMatch(body []byte, current negotiate.Credentials) error {
-	f, err := ParseFragment(body)
-	if err == nil && f.credentials() != current {
+	f, err := negotiate.ParseFragment(body)
+	if err == nil && f.Credentials() != current {
 		return ErrPreconditionRequired
 	}
 	return err
@@ -115,13 +115,13 @@ func checkWithoutIfMatch(body []byte, current negotiate.Credentials) error {
 
 // classify reports whether a fragment is an ICE restart rather than a trickle. The
 // credentials decide, not If-Match (RFC 9725 section 4.3.3).
-func (p *patchHandler) classify(f *Fragment, current negotiate.Credentials, wildcard bool) (restart bool, err error) {
+func (p *patchHandler) classify(f *negotiate.Fragment, current negotiate.Credentials, wildcard bool) (restart bool, err error) {
 	for _, mid := range f.MIDs {
 		if !slices.Contains(p.mids, mid) && !slices.Contains(p.mids, "") {
-			return false, refuse(ProblemFragment, "no section of the offer has the mid %q", mid)
+			return false, refuse(negotiate.ProblemFragment, "no section of the offer has the mid %q", mid)
 		}
 	}
-	sent := f.credentials()
+	sent := f.Credentials()
 	switch {
 	case sent == (negotiate.Credentials{}):
 		return false, nil
@@ -133,7 +133,7 @@ func (p *patchHandler) classify(f *Fragment, current negotiate.Credentials, wild
 	case sent == p.offered || sent == p.replaced:
 		return false, ErrPrecondition // a late request from an earlier ICE session
 	case sent.UFrag == current.UFrag || sent.Pwd == current.Pwd:
-		return false, refuse(ProblemFragment, "an ICE restart changes both ice-ufrag and ice-pwd; only one was changed")
+		return false, refuse(negotiate.ProblemFragment, "an ICE restart changes both ice-ufrag and ice-pwd; only one was changed")
 	}
 	return true, nil
 }

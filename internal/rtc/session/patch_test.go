@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -28,7 +30,7 @@ type resource struct {
 func newResource(t *testing.T) *resource {
 	t.Helper()
 	table := newTable(t, func(c *session.Config) { c.URL = "https://media.example/base/" })
-	s, err := table.OpenViewer(parseOffer(t, string(testdata(t, "fixtures/o_whep.sdp"))), session.ViewerSetup{Closed: func(session.Cause) {}})
+	s, err := table.OpenViewer(parseOffer(t, string(testdata(t, "fixtures/o_whep.sdp"))), session.ViewerSetup{Closed: func(diagnosis.Cause) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +58,7 @@ func (r *resource) send(id, mediaType, match, body string) (*http.Response, erro
 func TestLenientPatch(t *testing.T) {
 	for _, lenient := range []bool{false, true} {
 		table := newTable(t, func(c *session.Config) { c.LenientPatch = lenient })
-		s, err := table.OpenViewer(parseOffer(t, string(testdata(t, "fixtures/o_whep.sdp"))), session.ViewerSetup{Closed: func(session.Cause) {}})
+		s, err := table.OpenViewer(parseOffer(t, string(testdata(t, "fixtures/o_whep.sdp"))), session.ViewerSetup{Closed: func(diagnosis.Cause) {}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +81,7 @@ func TestLenientPatch(t *testing.T) {
 				want = nil
 			}
 			resp, err := r.patch(tc.match, tc.body)
-			if _, isMalformed := errors.AsType[*session.OfferError](err); lenient && name == "garbage" {
+			if _, isMalformed := errors.AsType[*negotiate.OfferError](err); lenient && name == "garbage" {
 				if !isMalformed {
 					t.Errorf("lenient, garbage: got %v, want an *OfferError", err)
 				}
@@ -176,7 +178,7 @@ func TestPatchOrder(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			w, err := r.send(c.id, c.mediaType, c.match, c.body)
-			if c.want == nil && problem(t, err) != session.ProblemFragment || c.want != nil && !errors.Is(err, c.want) {
+			if c.want == nil && problem(t, err) != negotiate.ProblemFragment || c.want != nil && !errors.Is(err, c.want) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}
 			if accept := w.Header.Get("Accept-Patch"); (accept == frag) != errors.Is(c.want, session.ErrMediaType) {
@@ -205,7 +207,7 @@ func TestPatchRestart(t *testing.T) {
 		return string(text), w.Header.Get("ETag")
 	}
 	body, second := restart(first, restartBody) // without any m-line
-	f, err := session.ParseFragment([]byte(body))
+	f, err := negotiate.ParseFragment([]byte(body))
 	if err != nil || len(f.Candidates) == 0 || !f.EndOfCandidates || strings.Contains(string(r.Answer()), f.Pwd) {
 		t.Errorf("the reply is %q, %v", body, err)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -37,7 +39,7 @@ func startRelay(t *testing.T, table *session.Table) (elsewhere func(answer strin
 		t.Fatal(err)
 	}
 	seen := netip.MustParseAddrPort("203.0.113.7:4242")
-	paths := make(map[netip.AddrPort]*session.Path)
+	paths := make(map[netip.AddrPort]*mux.Path)
 	done := make(chan struct{})
 	t.Cleanup(func() { _ = relay.Close(); <-done })
 	go func() {
@@ -48,8 +50,8 @@ func startRelay(t *testing.T, table *session.Table) (elsewhere func(answer strin
 				break
 			}
 			if paths[from] == nil {
-				paths[from] = table.OpenPath(session.PathConfig{
-					Peer: seen, Transport: session.TransportRelay,
+				paths[from] = table.OpenPath(mux.PathConfig{
+					Peer: seen, Transport: mux.TransportRelay,
 					Writer: &relayWriter{conn: relay, to: from}, Ended: func() { ended.Add(1) },
 				})
 			}
@@ -72,11 +74,11 @@ func TestPath(t *testing.T) {
 	w := view(t, table, viewerOptions{answer: elsewhere})
 	v := w.awaitConnected()
 	w.awaitMedia(v, "relayed")
-	if got := w.session.Info().Transport; got != session.TransportRelay {
+	if got := w.session.Info().Transport; got != mux.TransportRelay {
 		t.Errorf("got transport %q, want relay", got)
 	}
-	w.session.Close(session.CauseDeleted)
-	w.ended(session.CauseDeleted)
+	w.session.Close(diagnosis.CauseDeleted)
+	w.ended(diagnosis.CauseDeleted)
 	if ended.Load() == 0 {
 		t.Error("the path's Ended callback was not called")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
@@ -21,7 +22,7 @@ const proposalTimeout = 30 * time.Second
 type proposal struct {
 	t         *Table
 	s         *Session
-	connected func(*egress.Viewer, []ViewerSection)
+	connected func(*egress.Viewer, []negotiate.ViewerSection)
 	deadline  time.Time
 	limiter   *rate.Limiter
 
@@ -40,7 +41,7 @@ func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 	s.from, s.near, s.diagnose = setup.Remote, setup.Near, setup.Diagnose
 	d, text, err := negotiate.NewProposal(t.viewerGroup.NewAnswerConfig(s.peer(), setup.Prefer))
 	if err != nil {
-		return nil, exportError(err)
+		return nil, err
 	}
 	p := &proposal{
 		t: t, s: s, connected: setup.Connected, draft: d,
@@ -69,7 +70,7 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, 
 	case d == nil:
 		return false, nil
 	case time.Now().After(p.deadline):
-		p.s.end(CauseUnanswered)
+		p.s.end(diagnosis.CauseUnanswered)
 		return true, ErrNotFound
 	case !p.limiter.Allow():
 		w.Header().Set("Retry-After", "1")
@@ -80,7 +81,7 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, 
 		w.Header().Set("Accept-Patch", typeSDP)
 		return true, ErrMediaType
 	}
-	body, err := readBody(w, r, ProblemMalformed)
+	body, err := readBody(w, r, negotiate.ProblemMalformed)
 	if err != nil {
 		return true, err
 	}
@@ -93,7 +94,7 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, 
 	}
 	answer, sections, err := d.ParseAnswer(body)
 	if err != nil {
-		return true, exportError(err)
+		return true, err
 	}
 	if err := p.accept(d, answer, sections); err != nil {
 		return true, err
@@ -148,7 +149,7 @@ func (p *proposal) Sweep(now time.Time) {
 	if v := p.answered(); v != nil {
 		v.Sweep(now)
 	} else if now.After(p.deadline) {
-		p.s.end(CauseUnanswered)
+		p.s.end(diagnosis.CauseUnanswered)
 	}
 }
 
@@ -168,18 +169,18 @@ func (p *proposal) Close() {
 const answerNoticeAfter = 10 * time.Second
 
 // Diagnose implements mediaTransport.
-func (p *proposal) Diagnose(now time.Time) transport.Cause {
+func (p *proposal) Diagnose(now time.Time) diagnosis.Cause {
 	if v := p.answered(); v != nil {
 		return v.Diagnose(now)
 	}
 	if now.Sub(p.s.since) < answerNoticeAfter {
 		return ""
 	}
-	return transport.Cause(CauseUnanswered)
+	return diagnosis.CauseUnanswered
 }
 
 // Refine implements mediaTransport.
-func (p *proposal) Refine(c transport.Cause, now time.Time) transport.Cause {
+func (p *proposal) Refine(c diagnosis.Cause, now time.Time) diagnosis.Cause {
 	if v := p.answered(); v != nil {
 		return v.Refine(c, now)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -16,8 +17,8 @@ func TestUnansweredProposalEnds(t *testing.T) {
 	answerToAll := string(testdata(t, "answer-to-all-codecs.sdp"))
 	table := newTable(t, nil)
 	table.SetProposalTimeout(2 * time.Second)
-	cause := make(chan session.Cause, 1)
-	s, err := table.ProposeViewer(session.ViewerSetup{Closed: func(c session.Cause) { cause <- c }})
+	cause := make(chan diagnosis.Cause, 1)
+	s, err := table.ProposeViewer(session.ViewerSetup{Closed: func(c diagnosis.Cause) { cause <- c }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +27,7 @@ func TestUnansweredProposalEnds(t *testing.T) {
 	}
 	select {
 	case c := <-cause:
-		if c != session.CauseUnanswered {
+		if c != diagnosis.CauseUnanswered {
 			t.Errorf("got cause %s, want offer-unanswered", c)
 		}
 	case <-time.After(testwait.HangGuard):

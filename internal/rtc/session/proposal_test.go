@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -17,7 +19,7 @@ func TestAnswerAfterDeadline(t *testing.T) {
 	table := newTable(t, nil)
 	table.SetProposalTimeout(time.Nanosecond)
 	ended := make(chan struct{})
-	s, err := table.ProposeViewer(session.ViewerSetup{Closed: func(session.Cause) { close(ended) }})
+	s, err := table.ProposeViewer(session.ViewerSetup{Closed: func(diagnosis.Cause) { close(ended) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +35,7 @@ func TestAnsweredOnce(t *testing.T) {
 	answerToAll := string(testdata(t, "answer-to-all-codecs.sdp"))
 	table := newTable(t, nil)
 	s, err := table.ProposeViewer(session.ViewerSetup{
-		Connected: func(*egress.Viewer, []session.ViewerSection) {}, Closed: func(session.Cause) {},
+		Connected: func(*egress.Viewer, []negotiate.ViewerSection) {}, Closed: func(diagnosis.Cause) {},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,10 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/transport"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -31,8 +34,8 @@ type testPublisher struct {
 	seq     uint16
 
 	connected chan struct{}
-	incoming  chan *session.IncomingTrack
-	closed    chan session.Cause
+	incoming  chan *transport.IncomingTrack
+	closed    chan diagnosis.Cause
 	reports   atomic.Int32 // sender reports received by the gateway
 
 	reported atomic.Uint32 // SSRC of the last receiver report
@@ -73,7 +76,7 @@ func (p *testPublisher) open(table *session.Table, o publisherOptions) {
 	if o.offer != nil {
 		text = o.offer(text)
 	}
-	parsed, err := session.ParseOffer([]byte(text))
+	parsed, err := negotiate.ParseOffer([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,11 +92,11 @@ func (p *testPublisher) open(table *session.Table, o publisherOptions) {
 			}
 			return nil
 		},
-		Track: func(in *session.IncomingTrack) {
+		Track: func(in *transport.IncomingTrack) {
 			in.OnSenderReport = func(uint64, uint32, time.Time) { p.reports.Add(1) }
 			p.incoming <- in
 		},
-		Closed: func(c session.Cause) { p.closed <- c },
+		Closed: func(c diagnosis.Cause) { p.closed <- c },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +117,7 @@ func newTestPublisher(t *testing.T, o publisherOptions) *testPublisher {
 	t.Helper()
 	p := &testPublisher{
 		t: t, tracks: make(map[string]*webrtc.TrackLocalStaticRTP),
-		connected: make(chan struct{}), incoming: make(chan *session.IncomingTrack, 64), closed: make(chan session.Cause, 1),
+		connected: make(chan struct{}), incoming: make(chan *transport.IncomingTrack, 64), closed: make(chan diagnosis.Cause, 1),
 	}
 	var media webrtc.MediaEngine
 	if err := media.RegisterDefaultCodecs(); err != nil {
@@ -240,7 +243,7 @@ func (p *testPublisher) awaitConnected() *testPublisher {
 }
 
 // track sends packets until the gateway announces the track of that kind.
-func (p *testPublisher) track(kind string) *session.IncomingTrack {
+func (p *testPublisher) track(kind string) *transport.IncomingTrack {
 	p.t.Helper()
 	limit := time.After(waitTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -261,7 +264,7 @@ func (p *testPublisher) track(kind string) *session.IncomingTrack {
 }
 
 // read returns the first packet of a track that ok accepts.
-func (p *testPublisher) read(in *session.IncomingTrack, ok func(*rtp.Packet) bool) *rtp.Packet {
+func (p *testPublisher) read(in *transport.IncomingTrack, ok func(*rtp.Packet) bool) *rtp.Packet {
 	p.t.Helper()
 	found := make(chan *rtp.Packet, 1)
 	go func() {
@@ -297,7 +300,7 @@ func (p *testPublisher) read(in *session.IncomingTrack, ok func(*rtp.Packet) boo
 }
 
 // awaitResumed sends packets until one of them arrives.
-func (p *testPublisher) awaitResumed(in *session.IncomingTrack) {
+func (p *testPublisher) awaitResumed(in *transport.IncomingTrack) {
 	p.t.Helper()
 	start := time.Now()
 	limit := time.After(waitTimeout)
@@ -323,7 +326,7 @@ func (p *testPublisher) awaitResumed(in *session.IncomingTrack) {
 }
 
 // ended waits for the end of the session.
-func (p *testPublisher) ended(want session.Cause) {
+func (p *testPublisher) ended(want diagnosis.Cause) {
 	p.t.Helper()
 	select {
 	case c := <-p.closed:
@@ -359,15 +362,15 @@ func (p *testPublisher) restart() {
 	if err := p.pc.SetLocalDescription(offer); err != nil {
 		p.t.Fatal(err)
 	}
-	parsed, err := session.ParseOffer([]byte(offer.SDP))
+	parsed, err := negotiate.ParseOffer([]byte(offer.SDP))
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	reply, _, err := p.session.Restart(&session.Fragment{UFrag: parsed.UFrag, Pwd: parsed.Pwd})
+	reply, _, err := p.session.Restart(&negotiate.Fragment{UFrag: parsed.UFrag, Pwd: parsed.Pwd})
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	f, err := session.ParseFragment(reply)
+	f, err := negotiate.ParseFragment(reply)
 	if err != nil {
 		p.t.Fatal(err)
 	}

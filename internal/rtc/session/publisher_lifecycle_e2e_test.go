@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -19,17 +19,17 @@ func TestPublisherRounds(t *testing.T) {
 		p.track("video")
 		switch n % 3 {
 		case 0:
-			p.session.Close(session.CauseDeleted)
-			p.ended(session.CauseDeleted)
+			p.session.Close(diagnosis.CauseDeleted)
+			p.ended(diagnosis.CauseDeleted)
 		case 1:
 			if err := p.pc.Close(); err != nil {
 				t.Fatal(err)
 			}
-			p.ended(session.CausePeerClosed)
+			p.ended(diagnosis.CausePeerClosed)
 		case 2: // in the middle of an ICE restart
 			p.restart()
-			p.session.Close(session.CauseKicked)
-			p.ended(session.CauseKicked)
+			p.session.Close(diagnosis.CauseKicked)
+			p.ended(diagnosis.CauseKicked)
 		}
 		_ = p.pc.GracefulClose() // closed already in most rounds
 	}

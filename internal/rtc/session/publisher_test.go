@@ -14,6 +14,8 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
@@ -69,9 +71,9 @@ func TestPublisherOverIPv6AndUnspecified(t *testing.T) {
 			testenv.NeedAddresses(t, c.media)
 			table := newTable(t, func(cfg *session.Config) {
 				cfg.Media = netip.MustParseAddrPort(c.media)
-				cfg.Advertise = []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+				cfg.Candidates = []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
 				if c.v6 {
-					cfg.Advertise = []netip.Addr{netip.IPv6Loopback()}
+					cfg.Candidates = []netip.AddrPort{netip.MustParseAddrPort("[::1]:0")}
 				}
 			})
 			p := publish(t, table, publisherOptions{v6: c.v6}).awaitConnected()
@@ -151,7 +153,7 @@ func TestPublisherLeaves(t *testing.T) {
 	if err := p.pc.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p.ended(session.CausePeerClosed)
+	p.ended(diagnosis.CausePeerClosed)
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		t.Errorf("track: got %v, want EOF", err)
 	}
@@ -160,8 +162,8 @@ func TestPublisherLeaves(t *testing.T) {
 func TestPublisherIsKicked(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
-	p.session.Close(session.CauseKicked)
-	p.ended(session.CauseKicked)
+	p.session.Close(diagnosis.CauseKicked)
+	p.ended(diagnosis.CauseKicked)
 	testwait.Eventually(t, "close_notify at the publisher", func() bool {
 		return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed
 	})
@@ -170,7 +172,7 @@ func TestPublisherIsKicked(t *testing.T) {
 func TestPublisherRefusedAfterConnecting(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{connected: func() error { return errors.New("taken") }})
-	p.ended(session.CauseReplaced)
+	p.ended(diagnosis.CauseReplaced)
 }
 
 func TestPublisherWithAnotherFingerprint(t *testing.T) {
@@ -181,7 +183,7 @@ func TestPublisherWithAnotherFingerprint(t *testing.T) {
 			p := publish(t, newTable(t, nil), publisherOptions{offer: func(sdp string) string {
 				return otherFingerprint(role(sdp))
 			}})
-			p.ended(session.CauseFingerprint)
+			p.ended(diagnosis.CauseFingerprint)
 		})
 	}
 }
@@ -195,7 +197,7 @@ func TestPublisherNeverConnects(t *testing.T) {
 	}})
 	testwait.Eventually(t, "a refused check", p.session.ChecksRefused)
 	p.session.Sweep(time.Now().Add(timeout))
-	p.ended(session.CauseICERefused)
+	p.ended(diagnosis.CauseICERefused)
 }
 
 func TestPublisherFallsSilent(t *testing.T) {
@@ -203,7 +205,7 @@ func TestPublisherFallsSilent(t *testing.T) {
 	table := newTable(t, func(c *session.Config) { c.ConsentTimeout = time.Hour })
 	p := publish(t, table, publisherOptions{keepalive: time.Hour, silent: true}).awaitConnected()
 	p.session.Sweep(time.Now().Add(time.Hour + time.Minute))
-	p.ended(session.CauseConsentLost)
+	p.ended(diagnosis.CauseConsentLost)
 }
 
 // A publisher without media stays connected while its checks arrive.
@@ -253,9 +255,9 @@ func TestPublisherUnanswered(t *testing.T) {
 	}
 	_, err := newTable(t, nil).OpenPublisher(offer, session.PublisherSetup{
 		Labels: session.Labels{Room: "demo", Publication: "main"},
-		Closed: func(c session.Cause) { t.Errorf("got Closed(%v) for a session that was never opened", c) },
+		Closed: func(c diagnosis.Cause) { t.Errorf("got Closed(%v) for a session that was never opened", c) },
 	})
-	if got := problem(t, err); got != session.ProblemTooComplex {
+	if got := problem(t, err); got != negotiate.ProblemTooComplex {
 		t.Errorf("got %v, want sdp-too-complex", err)
 	}
 }

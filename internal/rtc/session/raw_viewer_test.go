@@ -22,7 +22,9 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -40,7 +42,7 @@ type rawViewer struct {
 	serverPwd string
 	cert      tls.Certificate
 	connected chan *egress.Viewer
-	closed    chan session.Cause
+	closed    chan diagnosis.Cause
 	responses chan *stun.Message // from any of the sockets
 	pipe      *rawPipe
 	repeat    time.Duration // retransmission interval of its flights
@@ -90,14 +92,14 @@ func openRaw(t *testing.T, table *session.Table) *rawViewer {
 // openRawWith is like openRaw with another offer.
 func openRawWith(t *testing.T, table *session.Table, offer []byte) *rawViewer {
 	t.Helper()
-	o, err := session.ParseOffer(offer)
+	o, err := negotiate.ParseOffer(offer)
 	if err != nil {
 		t.Fatal(err)
 	}
-	connected, closed := make(chan *egress.Viewer, 1), make(chan session.Cause, 1)
+	connected, closed := make(chan *egress.Viewer, 1), make(chan diagnosis.Cause, 1)
 	s, err := table.OpenViewer(o, session.ViewerSetup{
-		Connected: func(v *egress.Viewer, _ []session.ViewerSection) { connected <- v },
-		Closed:    func(c session.Cause) { closed <- c },
+		Connected: func(v *egress.Viewer, _ []negotiate.ViewerSection) { connected <- v },
+		Closed:    func(c diagnosis.Cause) { closed <- c },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -332,7 +334,7 @@ func (r *rawViewer) awaitCloseNotify() {
 	}
 }
 
-func (r *rawViewer) ended(want session.Cause) {
+func (r *rawViewer) ended(want diagnosis.Cause) {
 	r.t.Helper()
 	select {
 	case c := <-r.closed:

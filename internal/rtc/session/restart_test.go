@@ -7,7 +7,8 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -27,7 +28,7 @@ func (w *testViewer) restartWith(old string) {
 	if err := w.pc.SetLocalDescription(offer); err != nil {
 		w.t.Fatal(err)
 	}
-	reply, etag, err := w.session.Restart(&session.Fragment{
+	reply, etag, err := w.session.Restart(&negotiate.Fragment{
 		UFrag: attribute(offer.SDP, "ice-ufrag"), Pwd: attribute(offer.SDP, "ice-pwd"),
 	})
 	if err != nil {
@@ -87,7 +88,7 @@ func TestRestartGenerations(t *testing.T) {
 	src := &source{}
 	bindRaw(t, v, src)
 
-	f := &session.Fragment{UFrag: "restarted", Pwd: "abcdefghijklmnopqrstuvwx"}
+	f := &negotiate.Fragment{UFrag: "restarted", Pwd: "abcdefghijklmnopqrstuvwx"}
 	reply, tag, err := r.session.Restart(f)
 	if err != nil {
 		t.Fatal(err)
@@ -110,7 +111,7 @@ func TestRestartGenerations(t *testing.T) {
 	r.awaitMedia(v, src)
 
 	// A second restart replaces one that has not completed.
-	second := &session.Fragment{UFrag: "restart2", Pwd: "abcdefghijklmnopqrstuvwx"}
+	second := &negotiate.Fragment{UFrag: "restart2", Pwd: "abcdefghijklmnopqrstuvwx"}
 	reply2, tag2, err := r.session.Restart(second)
 	if err != nil || tag2 == tag {
 		t.Fatalf("second restart: %s, %v", tag2, err)
@@ -129,8 +130,8 @@ func TestRestartGenerations(t *testing.T) {
 	success(last)
 	r.awaitMedia(v, src)
 
-	r.session.Close(session.CauseKicked)
-	r.ended(session.CauseKicked)
+	r.session.Close(diagnosis.CauseKicked)
+	r.ended(diagnosis.CauseKicked)
 	if _, _, err := r.session.Restart(f); err == nil {
 		t.Error("an ended session was restarted")
 	}
@@ -173,5 +174,5 @@ func TestRebinding(t *testing.T) {
 	// SRTCP and DTLS are accepted from the new address.
 	r.report()
 	_ = r.dtls.Close()
-	r.ended(session.CausePeerClosed)
+	r.ended(diagnosis.CausePeerClosed)
 }

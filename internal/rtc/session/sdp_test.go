@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
 const (
@@ -23,9 +23,9 @@ func testdata(t testing.TB, name string) []byte {
 	return b
 }
 
-func parseOffer(t testing.TB, text string) *session.Offer {
+func parseOffer(t testing.TB, text string) *negotiate.Offer {
 	t.Helper()
-	o, err := session.ParseOffer([]byte(text))
+	o, err := negotiate.ParseOffer([]byte(text))
 	if err != nil {
 		t.Fatalf("parse offer: %v", err)
 	}
@@ -39,7 +39,7 @@ func problem(t testing.TB, err error) string {
 	if err == nil {
 		return ""
 	}
-	var refused *session.OfferError
+	var refused *negotiate.OfferError
 	if !errors.As(err, &refused) {
 		t.Fatalf("got the error %v (%T), want an *OfferError", err, err)
 	}

@@ -7,7 +7,10 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
+	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
 
 // Role distinguishes publishers from viewers.
@@ -38,11 +41,11 @@ type Token struct {
 
 // Config configures a Table.
 type Config struct {
-	Node      string         // node name, the first part of session IDs
-	URL       string         // public base URL for Location headers, without a trailing slash
-	Media     netip.AddrPort // UDP listen address; port 0 picks a free port
-	Advertise []netip.Addr   // addresses for candidates; if empty, the listen address or those of the interfaces
-	// Candidates, if not empty, replaces Advertise by addresses with ports. Port 0 stands for the media port.
+	Node  string         // node name, the first part of session IDs
+	URL   string         // public base URL for Location headers, without a trailing slash
+	Media netip.AddrPort // UDP listen address; port 0 picks a free port
+	// Candidates are the addresses in answers; if empty, the listen address or those of the interfaces.
+	// Port 0 stands for the media port.
 	Candidates []netip.AddrPort
 	// TCP adds ICE-TCP candidates. The caller must listen on the TCP port with the
 	// number of the media port and pass its connections to ServeTCP.
@@ -70,13 +73,6 @@ type Config struct {
 	Env *env.Env
 }
 
-func (c *Config) advertised() []netip.AddrPort {
-	if len(c.Candidates) > 0 {
-		return c.Candidates
-	}
-	return convertSlice(c.Advertise, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
-}
-
 // PublisherSetup holds the parameters and callbacks of a publisher's session. The
 // callbacks are called one at a time and never after Closed has returned. They must not
 // block.
@@ -85,11 +81,11 @@ type PublisherSetup struct {
 	Labels    Labels
 	Remote    netip.Addr   // client address, used to limit unconnected sessions; zero and loopback are exempt
 	Connected func() error // called when DTLS completes; an error ends the session
-	Track     func(*IncomingTrack)
-	Closed    func(Cause)
+	Track     func(*transport.IncomingTrack)
+	Closed    func(diagnosis.Cause)
 	// Diagnose, if not nil, returns the problem with the media of a connected session,
 	// or "" if there is none. It may run concurrently with the other callbacks.
-	Diagnose func(now time.Time) Cause
+	Diagnose func(now time.Time) diagnosis.Cause
 	// Near lists addresses of the client, or that it has reached, the most telling first. The
 	// answer's first candidate is the one that is most likely to be reachable from there.
 	Near []netip.Addr
@@ -102,10 +98,10 @@ type ViewerSetup struct {
 	Labels    Labels
 	Remote    netip.Addr                  // client address
 	Prefer    []webrtc.RTPCodecCapability // codecs being published
-	Connected func(v *egress.Viewer, sections []ViewerSection)
-	Closed    func(Cause)
-	Diagnose  func(now time.Time) Cause // see PublisherSetup.Diagnose
-	Near      []netip.Addr              // see PublisherSetup.Near
+	Connected func(v *egress.Viewer, sections []negotiate.ViewerSection)
+	Closed    func(diagnosis.Cause)
+	Diagnose  func(now time.Time) diagnosis.Cause // see PublisherSetup.Diagnose
+	Near      []netip.Addr                        // see PublisherSetup.Near
 }
 
 // Info is a snapshot of a session.
@@ -113,8 +109,8 @@ type Info struct {
 	ID      string // see PublicID
 	Role    Role
 	Labels  Labels
-	State   string // "connecting", "live", "silent" or "ended"
-	Cause   Cause  // why the session ended, or its current problem; "" if there is none
+	State   string          // "connecting", "live", "silent" or "ended"
+	Cause   diagnosis.Cause // why the session ended, or its current problem; "" if there is none
 	Since   time.Time
 	Viewer  *egress.ViewerStats // viewers only
 	RTT     time.Duration

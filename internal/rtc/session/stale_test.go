@@ -7,6 +7,8 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -34,7 +36,7 @@ func TestStalePublishers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parsed, err := session.ParseOffer([]byte(offer.SDP))
+	parsed, err := negotiate.ParseOffer([]byte(offer.SDP))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,12 +54,12 @@ func TestStalePublishers(t *testing.T) {
 			t.Parallel()
 			table := newTable(t, nil)
 			table.SetLimits(0, 0, c.age)
-			closed := make(chan session.Cause, 8)
+			closed := make(chan diagnosis.Cause, 8)
 			var opened []*session.Session
 			for range 7 {
 				s, err := table.OpenPublisher(parsed, session.PublisherSetup{
 					Remote: netip.MustParseAddr(c.from),
-					Closed: func(c session.Cause) { closed <- c },
+					Closed: func(c diagnosis.Cause) { closed <- c },
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -69,7 +71,7 @@ func TestStalePublishers(t *testing.T) {
 			}
 			for i := range 7 - c.want {
 				<-opened[i].Done() // the oldest
-				if cause := <-closed; cause != session.CauseNoICE {
+				if cause := <-closed; cause != diagnosis.CauseNoICE {
 					t.Errorf("got cause %s, want no-ice", cause)
 				}
 			}

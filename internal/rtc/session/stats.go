@@ -3,14 +3,15 @@ package session
 import (
 	"maps"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
 // Stats holds a Table's cumulative counters and current gauges.
 type Stats struct {
-	Sessions   map[Role]map[string]int   // active sessions by state
-	Troubled   map[Role]map[Cause]int    // active sessions by current problem
-	Ended      map[Role]map[Cause]uint64 // ended sessions by cause
+	Sessions   map[Role]map[string]int             // active sessions by state
+	Troubled   map[Role]map[diagnosis.Cause]int    // active sessions by current problem
+	Ended      map[Role]map[diagnosis.Cause]uint64 // ended sessions by cause
 	Handshakes HandshakeStats
 	Checks     map[string]uint64 // viewers' connectivity checks by result
 	Drops      map[string]uint64 // dropped datagrams by reason
@@ -28,8 +29,8 @@ func (t *Table) Stats() Stats {
 	st := Stats{
 		Egress:     t.plane.Stats(),
 		Sessions:   map[Role]map[string]int{RolePublisher: {}, RoleViewer: {}},
-		Troubled:   map[Role]map[Cause]int{RolePublisher: {}, RoleViewer: {}},
-		Ended:      map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
+		Troubled:   map[Role]map[diagnosis.Cause]int{RolePublisher: {}, RoleViewer: {}},
+		Ended:      map[Role]map[diagnosis.Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 		Handshakes: HandshakeStats(t.viewerGroup.Stats()),
 	}
 	st.Checks, st.Drops = t.mux.Counters.Snapshot()

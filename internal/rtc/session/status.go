@@ -1,6 +1,10 @@
 package session
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+)
 
 // endedSession is the record of a recently ended session.
 type endedSession struct {
@@ -10,7 +14,7 @@ type endedSession struct {
 
 // endedRecord returns the record of a session that has just ended. The caller holds the
 // Table's lock.
-func (s *Session) endedRecord(c Cause) endedSession {
+func (s *Session) endedRecord(c diagnosis.Cause) endedSession {
 	s.mu.Lock()
 	profile := s.profile
 	s.mu.Unlock()

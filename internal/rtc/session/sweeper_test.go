@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -38,14 +40,14 @@ func BenchmarkSweep(b *testing.B) {
 			b.Error(err)
 		}
 	})
-	offer, err := session.ParseOffer(rawOfferText(b))
+	offer, err := negotiate.ParseOffer(rawOfferText(b))
 	if err != nil {
 		b.Fatal(err)
 	}
 	for range viewers {
 		s, err := table.OpenViewer(offer, session.ViewerSetup{
-			Closed:   func(session.Cause) {},
-			Diagnose: func(time.Time) session.Cause { return "" },
+			Closed:   func(diagnosis.Cause) {},
+			Diagnose: func(time.Time) diagnosis.Cause { return "" },
 		})
 		if err != nil {
 			b.Fatal(err)

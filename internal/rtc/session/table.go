@@ -14,8 +14,10 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
 
@@ -65,7 +67,7 @@ type Table struct {
 	ending   map[string]*Session // sessions that have ended but not yet finished
 	ended    map[string]endedSession
 	order    []string // the keys of ended, oldest first
-	causes   map[Role]map[Cause]uint64
+	causes   map[Role]map[diagnosis.Cause]uint64
 	// publishers is the subset of sessions that publish, which is usually small.
 	publishers map[*Session]struct{}
 }
@@ -94,10 +96,10 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 		publishers:      make(map[*Session]struct{}),
 		problemLogs:     newProblemLogLimiter(),
 		changeEvents:    newChangeLimiter(),
-		causes:          map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
+		causes:          map[Role]map[diagnosis.Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 	}
 	t.admission.init()
-	candidates, err := mux.Candidates(m.Addr(), cfg.advertised())
+	candidates, err := mux.Candidates(m.Addr(), cfg.Candidates)
 	if err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
@@ -139,9 +141,9 @@ func (t *Table) SetCandidates(list []netip.AddrPort) {
 // OpenPublisher answers a publisher's offer and opens its session. It returns an
 // *OfferError for an unacceptable offer, ErrClosed if the Table is closing and
 // ErrTooMany if it is full. The Closed callback may run before OpenPublisher returns.
-func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) {
+func (t *Table) OpenPublisher(o *negotiate.Offer, setup PublisherSetup) (*Session, error) {
 	t.evictStalePublisher(setup.Remote)
-	offer := o.internal()
+	offer := new(*o) // the caller's stays unchanged
 	if !t.cfg.Simulcast {
 		offer = offer.WithoutSimulcast()
 	}
@@ -151,18 +153,18 @@ func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) 
 	s.from, s.near, s.diagnose = setup.Remote, setup.Near, setup.Diagnose
 	tr, answer, err := t.publisherGroup.Open(offer, transport.PublisherParams{
 		Session: transportOwner{s}, Peer: s.peer(), Connected: setup.Connected, Data: data,
-		Track: func(track *transport.IncomingTrack) { setup.Track((*IncomingTrack)(track)) },
+		Track: setup.Track,
 	})
 	if err != nil {
-		return nil, exportError(err)
+		return nil, err
 	}
 	return s, t.add(s, tr, answer)
 }
 
 // OpenViewer answers a viewer's offer and opens its session. It returns the same errors
 // as OpenPublisher. The Closed callback may run before OpenViewer returns.
-func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
-	offer := o.internal()
+func (t *Table) OpenViewer(o *negotiate.Offer, setup ViewerSetup) (*Session, error) {
+	offer := new(*o) // the caller's stays unchanged
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
 	data := t.acceptData(s, offer, setup.Remote)
 	s.setRemoteDescription(offer)
@@ -173,7 +175,7 @@ func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 	config := t.viewerGroup.NewAnswerConfig(s.peer(), setup.Prefer)
 	answer, sections, active, err := offer.AnswerViewer(config)
 	if err != nil {
-		return nil, exportError(err)
+		return nil, err
 	}
 	return s, t.add(s, t.openViewer(s, offer, config, sections, active, setup.Connected, data), answer)
 }
@@ -210,7 +212,7 @@ func (t *Table) add(s *Session, tr mediaTransport, answer []byte) error {
 
 // remove unregisters a session and runs finish on a goroutine of the Table. It reports
 // false, and does nothing, if the session is not registered.
-func (t *Table) remove(s *Session, c Cause, finish func()) bool {
+func (t *Table) remove(s *Session, c diagnosis.Cause, finish func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sessions[s.id] != s {
@@ -289,7 +291,7 @@ func (t *Table) evictStalePublisher(from netip.Addr) {
 	if len(stale) < maxStalePerAddr {
 		return
 	}
-	slices.MinFunc(stale, func(a, b *Session) int { return a.since.Compare(b.since) }).end(CauseNoICE)
+	slices.MinFunc(stale, func(a, b *Session) int { return a.since.Compare(b.since) }).end(diagnosis.CauseNoICE)
 }
 
 // Close ends all sessions with close_notify and closes the socket. It waits up to 1.3 s
@@ -307,7 +309,7 @@ func (t *Table) Close() error {
 	limit := time.NewTimer(closeTimeout)
 	defer limit.Stop()
 	for _, s := range t.List() {
-		s.end(CauseDrained)
+		s.end(diagnosis.CauseDrained)
 	}
 	t.mu.Lock()
 	ending := slices.Collect(maps.Values(t.ending))

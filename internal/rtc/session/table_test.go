@@ -14,7 +14,9 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testlog"
@@ -64,7 +66,7 @@ func TestTimeouts(t *testing.T) {
 	table := newTable(t, func(c *session.Config) {
 		c.ConnectTimeout, c.ConsentTimeout = 400*time.Millisecond, 400*time.Millisecond
 	})
-	openRaw(t, table).ended(session.CauseNoICE)
+	openRaw(t, table).ended(diagnosis.CauseNoICE)
 
 	// The other timeouts must not expire before the client has acted, so the test supplies the time.
 	const timeout = time.Hour
@@ -74,7 +76,7 @@ func TestTimeouts(t *testing.T) {
 	lively.join()
 	silent.join()
 	checked.session.Sweep(time.Now().Add(timeout))
-	checked.ended(session.CauseDTLSTimeout)
+	checked.ended(diagnosis.CauseDTLSTimeout)
 	testwait.Eventually(t, "the silent session ends", func() bool {
 		expiry := time.Now().Add(timeout)
 		for range 2 { // the second response shows that the first check is recorded
@@ -84,7 +86,7 @@ func TestTimeouts(t *testing.T) {
 		lively.session.Sweep(expiry)
 		return silent.session.Info().State == "ended"
 	})
-	silent.ended(session.CauseConsentLost)
+	silent.ended(diagnosis.CauseConsentLost)
 	if lively.session.Info().State == "ended" {
 		t.Error("a session that sends consent checks ended")
 	}
@@ -103,26 +105,26 @@ func TestCallbacks(t *testing.T) {
 			t.Error("two callbacks ran concurrently")
 		}
 	}
-	o, err := session.ParseOffer(rawOfferText(t))
+	o, err := negotiate.ParseOffer(rawOfferText(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed := make(chan struct{})
 	ready := make(chan *session.Session, 1)
 	s, err := table.OpenViewer(o, session.ViewerSetup{
-		Connected: func(*egress.Viewer, []session.ViewerSection) {
+		Connected: func(*egress.Viewer, []negotiate.ViewerSection) {
 			enter()
 			s := <-ready
-			s.Close(session.CauseKicked)
-			s.Close(session.CauseDeleted) // only the first cause is recorded
+			s.Close(diagnosis.CauseKicked)
+			s.Close(diagnosis.CauseDeleted) // only the first cause is recorded
 			for range 100 {
 				runtime.Gosched() // give Closed a chance to come too early
 			}
 			running.Add(-1)
 		},
-		Closed: func(c session.Cause) {
+		Closed: func(c diagnosis.Cause) {
 			enter()
-			if c != session.CauseKicked {
+			if c != diagnosis.CauseKicked {
 				t.Errorf("got cause %s, want kicked", c)
 			}
 			running.Add(-1)
@@ -183,7 +185,7 @@ func TestCloseTable(t *testing.T) {
 		}
 		select {
 		case c := <-r.closed:
-			if c != session.CauseDrained {
+			if c != diagnosis.CauseDrained {
 				t.Errorf("got cause %s, want drained", c)
 			}
 		default:
@@ -193,11 +195,11 @@ func TestCloseTable(t *testing.T) {
 	if sessions, ufrags, addresses, pending := table.Sizes(); sessions+ufrags+addresses+pending != 0 {
 		t.Errorf("got %d sessions, %d ufrags, %d addresses and %d pending checks, want none", sessions, ufrags, addresses, pending)
 	}
-	o, err := session.ParseOffer(rawOfferText(t))
+	o, err := negotiate.ParseOffer(rawOfferText(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := table.OpenViewer(o, session.ViewerSetup{Closed: func(session.Cause) { t.Error("closed") }}); !errors.Is(err, session.ErrClosed) {
+	if _, err := table.OpenViewer(o, session.ViewerSetup{Closed: func(diagnosis.Cause) { t.Error("closed") }}); !errors.Is(err, session.ErrClosed) {
 		t.Errorf("got %v", err)
 	}
 	if err := table.Close(); err != nil {
@@ -220,10 +222,10 @@ func TestChurn(t *testing.T) {
 			}
 			if i == 3 {
 				_ = r.dtls.Close()
-				r.ended(session.CausePeerClosed)
+				r.ended(diagnosis.CausePeerClosed)
 			} else {
-				r.session.Close(session.CauseDeleted)
-				r.ended(session.CauseDeleted)
+				r.session.Close(diagnosis.CauseDeleted)
+				r.ended(diagnosis.CauseDeleted)
 			}
 			<-r.session.Done()
 			r.stop()
@@ -240,7 +242,7 @@ func TestChurn(t *testing.T) {
 		t.Errorf("got %d sessions, %d ufrags, %d addresses and %d pending checks, want none", sessions, ufrags, addresses, pending)
 	}
 	st := table.Stats()
-	if st.Handshakes.UnderWay != 0 || st.Handshakes.Done != 33 || st.Ended[session.RoleViewer][session.CausePeerClosed] != 11 {
+	if st.Handshakes.UnderWay != 0 || st.Handshakes.Done != 33 || st.Ended[session.RoleViewer][diagnosis.CausePeerClosed] != 11 {
 		t.Errorf("got %+v", st)
 	}
 }
@@ -257,8 +259,8 @@ func TestLogLine(t *testing.T) {
 	}
 	w := view(t, table, viewerOptions{})
 	w.awaitMedia(w.awaitConnected(), "hello")
-	w.session.Close(session.CauseKicked)
-	w.ended(session.CauseKicked)
+	w.session.Close(diagnosis.CauseKicked)
+	w.ended(diagnosis.CauseKicked)
 	if err := table.Close(); err != nil {
 		t.Error(err)
 	}
@@ -314,7 +316,7 @@ func TestIPv6(t *testing.T) {
 				bindRaw(t, v, src)
 				r.awaitMedia(v, src)
 				r.report()
-				r.session.Close(session.CauseKicked)
+				r.session.Close(diagnosis.CauseKicked)
 				r.awaitCloseNotify()
 			}
 		})

@@ -13,6 +13,8 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
@@ -59,7 +61,7 @@ func TestViewerOverTCP(t *testing.T) {
 	w := view(t, table, viewerOptions{tcp: true})
 	v := w.awaitConnected()
 	w.awaitMedia(v, "by TCP")
-	if got := w.session.Info().Transport; got != session.TransportTCP {
+	if got := w.session.Info().Transport; got != mux.TransportTCP {
 		t.Errorf("got transport %q, want tcp", got)
 	}
 	// The peer is told its real address, not a label.
@@ -72,9 +74,9 @@ func TestViewerOverTCP(t *testing.T) {
 	}
 	w.restart()
 	w.awaitMedia(v, "after a restart")
-	w.session.Close(session.CauseKicked)
-	w.ended(session.CauseKicked)
-	if got := w.session.Info().Transport; got != session.TransportTCP {
+	w.session.Close(diagnosis.CauseKicked)
+	w.ended(diagnosis.CauseKicked)
+	if got := w.session.Info().Transport; got != mux.TransportTCP {
 		t.Errorf("got transport %q after the end, want tcp", got)
 	}
 	testwait.Eventually(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
@@ -85,7 +87,7 @@ func TestPublisherOverTCP(t *testing.T) {
 	table := newTCPTable(t, 0)
 	p := publish(t, table, publisherOptions{tcp: true}).awaitConnected()
 	in := p.track("video")
-	if got := p.session.Info().Transport; got != session.TransportTCP {
+	if got := p.session.Info().Transport; got != mux.TransportTCP {
 		t.Errorf("got transport %q, want tcp", got)
 	}
 	testwait.Eventually(t, "feedback", func() bool { return p.arrivals.Load() > 0 })
@@ -99,8 +101,8 @@ func TestPublisherOverTCP(t *testing.T) {
 	if err := p.pc.SCTP().Transport().Stop(); err != nil {
 		t.Fatal(err)
 	}
-	p.ended(session.CausePeerClosed)
-	if got := p.session.Info().Transport; got != session.TransportTCP {
+	p.ended(diagnosis.CausePeerClosed)
+	if got := p.session.Info().Transport; got != mux.TransportTCP {
 		t.Errorf("got transport %q after the end, want tcp", got)
 	}
 	testwait.Eventually(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/transport"
@@ -14,8 +15,8 @@ import (
 type mediaTransport interface {
 	Restart(remote negotiate.Credentials) (local negotiate.Credentials, err error)
 	Sweep(now time.Time)
-	Diagnose(now time.Time) transport.Cause
-	Refine(c transport.Cause, now time.Time) transport.Cause
+	Diagnose(now time.Time) diagnosis.Cause
+	Refine(c diagnosis.Cause, now time.Time) diagnosis.Cause
 	Info() transport.Info
 	Usage() transport.Usage
 	Close()
@@ -29,7 +30,7 @@ func (o transportOwner) Account() *memory.Account { return memory.AccountOf(o.s.
 
 func (o transportOwner) Notify(f func()) bool     { return o.s.notify(f) }
 func (o transportOwner) Connected(profile string) { o.s.markLive(profile) }
-func (o transportOwner) End(c transport.Cause)    { o.s.end(Cause(c)) }
+func (o transportOwner) End(c diagnosis.Cause)    { o.s.end(c) }
 
 func (s *Session) peer() transport.Peer {
 	return transport.Peer{SessionID: s.publicID, Addr: s.from, Near: s.near}
@@ -39,14 +40,12 @@ func (s *Session) peer() transport.Peer {
 // has passed remote to s.setRemoteDescription.
 func (t *Table) openViewer(
 	s *Session, remote *negotiate.Offer, local negotiate.AnswerConfig, sections []negotiate.ViewerSection, active bool,
-	connected func(*egress.Viewer, []ViewerSection), data func(*transport.DataChannel),
+	connected func(*egress.Viewer, []negotiate.ViewerSection), data func(*transport.DataChannel),
 ) *transport.Viewer {
 	return t.viewerGroup.Open(transport.ViewerParams{
 		Session: transportOwner{s}, Peer: s.peer(),
 		Local: local, Remote: s.remoteCredentials(), Fingerprints: remote.Fingerprints, Sections: sections, Active: active,
 		Data: data, MaxMessage: remote.MaxMessage(),
-		Connected: func(v *egress.Viewer, sections []negotiate.ViewerSection) {
-			connected(v, convertSlice(sections, exportViewerSection))
-		},
+		Connected: connected,
 	})
 }

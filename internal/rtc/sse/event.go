@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -90,5 +91,5 @@ func parseTypes(body []byte, advertised []Type) ([]Type, error) {
 }
 
 func refuse(problem, format string, args ...any) error {
-	return &session.OfferError{Problem: problem, Detail: fmt.Sprintf(format, args...)}
+	return &negotiate.OfferError{Problem: problem, Detail: fmt.Sprintf(format, args...)}
 }

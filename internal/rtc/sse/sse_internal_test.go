@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -242,7 +243,7 @@ func FuzzTypes(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		types, err := parseTypes(body, advertised)
-		var refused *session.OfferError
+		var refused *negotiate.OfferError
 		if err != nil {
 			if !errors.As(err, &refused) || len(refused.Detail) > 4096 || strings.ContainsAny(refused.Detail, "\r\n") {
 				t.Errorf("refused by %v", err)

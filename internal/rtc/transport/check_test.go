@@ -11,6 +11,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
@@ -25,9 +26,9 @@ var playOffer = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUND
 // nopSession ignores all calls.
 type nopSession struct{}
 
-func (nopSession) Notify(func()) bool { return false }
-func (nopSession) Connected(string)   {}
-func (nopSession) End(Cause)          {}
+func (nopSession) Notify(func()) bool  { return false }
+func (nopSession) Connected(string)    {}
+func (nopSession) End(diagnosis.Cause) {}
 
 // openViewers opens n viewers on a Mux without a read loop. They answer checks like connected ones.
 func openViewers(tb testing.TB, n int) (*mux.Mux, []*Viewer) {

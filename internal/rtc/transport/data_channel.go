@@ -10,6 +10,7 @@ import (
 	"github.com/pion/datachannel"
 
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
 
@@ -126,7 +127,7 @@ func (s *channelSet) count() bool {
 	exceeded := s.total > maxChannels
 	s.mu.Unlock()
 	if exceeded {
-		s.session.End(CauseTooMany)
+		s.session.End(diagnosis.CauseTooMany)
 	}
 	return !exceeded
 }

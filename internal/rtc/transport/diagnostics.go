@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/reach"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 )
 
@@ -102,7 +103,7 @@ func (c *Config) attempt(peer Peer, ufrag string) attempt {
 
 // waitingCause returns why the session has not connected yet, or "" if it is too early
 // to tell. The argument first is the time of the first valid check, or zero.
-func (a attempt) waitingCause(d *diagnostics, now, created, first time.Time) Cause {
+func (a attempt) waitingCause(d *diagnostics, now, created, first time.Time) diagnosis.Cause {
 	switch {
 	case first.IsZero() && now.Sub(created) < noticeAfter:
 		return ""
@@ -117,44 +118,44 @@ func (a attempt) waitingCause(d *diagnostics, now, created, first time.Time) Cau
 
 // noICECause returns the most likely reason why no valid connectivity check has
 // arrived.
-func (a attempt) noICECause(d *diagnostics, now time.Time) Cause {
+func (a attempt) noICECause(d *diagnostics, now time.Time) diagnosis.Cause {
 	switch {
 	case d.checks.Load() > 0, a.ufrag != "" && a.traces.Has([]byte(a.ufrag), now):
-		return CauseICERefused
+		return diagnosis.CauseICERefused
 	case d.relayRefused.Load(), a.traces.HasRelayRefusal(a.peer.SessionID, a.peer.Addr, now):
 		d.relayRefused.Store(true) // remember it: the peer may not try again
-		return CauseRelayRefused
+		return diagnosis.CauseRelayRefused
 	case reach.IsPublic(a.peer.Addr) && !slices.ContainsFunc(a.candidates, func(c netip.AddrPort) bool { return reach.IsPublic(c.Addr()) }):
-		return CausePrivateAddress
+		return diagnosis.CausePrivateAddress
 	case a.peer.Addr.IsGlobalUnicast() && !slices.ContainsFunc(a.candidates, func(c netip.AddrPort) bool { return c.Addr().Is4() == a.peer.Addr.Is4() }):
-		return CauseAddressFamily
+		return diagnosis.CauseAddressFamily
 	default:
-		return CauseNoICE
+		return diagnosis.CauseNoICE
 	}
 }
 
 // timeoutCause returns why DTLS has not completed although valid checks arrived.
-func (d *diagnostics) timeoutCause() Cause {
+func (d *diagnostics) timeoutCause() diagnosis.Cause {
 	if d.answered.Load() {
-		return CauseDTLSTimeout
+		return diagnosis.CauseDTLSTimeout
 	}
-	return CauseOneWay
+	return diagnosis.CauseOneWay
 }
 
 // failureCause returns the most specific cause of a failed handshake.
-func (d *diagnostics) failureCause() Cause {
+func (d *diagnostics) failureCause() diagnosis.Cause {
 	in, out := d.alertIn.Load()-1, d.alertOut.Load()-1
 	switch {
 	case profileMatch(d.profiles.Load()) == profilesUnsupported:
-		return CauseNoProfile
+		return diagnosis.CauseNoProfile
 	case profileMatch(d.profiles.Load()) == profilesUnknown && (in == alertInsufficientSecurity || out == alertInsufficientSecurity):
 		// The gateway was the client and offered cipher suites that every server
 		// supports, so insufficient_security refers to the SRTP profiles.
-		return CauseNoProfile
+		return diagnosis.CauseNoProfile
 	case in == alertBadCertificate, in == alertCertificateUnknown, in == alertUnknownCA:
-		return CauseFingerprint // the peer rejected the gateway's certificate
+		return diagnosis.CauseFingerprint // the peer rejected the gateway's certificate
 	default:
-		return CauseDTLSFailed
+		return diagnosis.CauseDTLSFailed
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pion/dtls/v3"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 )
 
@@ -97,17 +98,17 @@ func TestFailureCause(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		in, out   [][]byte
-		want      Cause
+		want      diagnosis.Cause
 		alertSeen bool
 	}{
-		{"nothing seen", nil, nil, CauseDTLSFailed, false},
-		{"no profile, as server", [][]byte{foreign}, [][]byte{alert(2, 71, 0)}, CauseNoProfile, true},
-		{"no profile, as client", [][]byte{alert(2, 71, 0)}, nil, CauseNoProfile, true},
-		{"no suite, as server", [][]byte{common}, [][]byte{alert(2, 71, 0)}, CauseDTLSFailed, true},
-		{"the peer refuses our certificate", [][]byte{alert(2, 42, 0)}, nil, CauseFingerprint, true},
-		{"some other alert", [][]byte{alert(2, 40, 0)}, nil, CauseDTLSFailed, true},
-		{"a warning", [][]byte{alert(1, 71, 0)}, nil, CauseDTLSFailed, false},
-		{"encrypted", [][]byte{alert(2, 71, 1)}, nil, CauseDTLSFailed, false},
+		{"nothing seen", nil, nil, diagnosis.CauseDTLSFailed, false},
+		{"no profile, as server", [][]byte{foreign}, [][]byte{alert(2, 71, 0)}, diagnosis.CauseNoProfile, true},
+		{"no profile, as client", [][]byte{alert(2, 71, 0)}, nil, diagnosis.CauseNoProfile, true},
+		{"no suite, as server", [][]byte{common}, [][]byte{alert(2, 71, 0)}, diagnosis.CauseDTLSFailed, true},
+		{"the peer refuses our certificate", [][]byte{alert(2, 42, 0)}, nil, diagnosis.CauseFingerprint, true},
+		{"some other alert", [][]byte{alert(2, 40, 0)}, nil, diagnosis.CauseDTLSFailed, true},
+		{"a warning", [][]byte{alert(1, 71, 0)}, nil, diagnosis.CauseDTLSFailed, false},
+		{"encrypted", [][]byte{alert(2, 71, 1)}, nil, diagnosis.CauseDTLSFailed, false},
 	} {
 		var e diagnostics
 		for _, b := range tt.in {
@@ -135,19 +136,19 @@ func TestWaitingCause(t *testing.T) {
 		checks         uint64
 		answered       bool
 		from, at       string // the peer's address and the gateway's candidate
-		want           Cause
+		want           diagnosis.Cause
 	}{
 		{"too early", soon, -1, 0, false, public, private, ""},
-		{"no check", late, -1, 0, false, public, public, CauseNoICE},
-		{"no check, private peer", late, -1, 0, false, "192.168.1.2", private, CauseNoICE},
-		{"no check, unknown peer address", late, -1, 0, false, "", private, CauseNoICE},
-		{"a private address offered to the internet", late, -1, 0, false, public, private, CausePrivateAddress},
-		{"carrier-grade NAT address", late, -1, 0, false, public, "100.64.1.1", CausePrivateAddress},
-		{"only another IP version", late, -1, 0, false, "2001:db8::1", public, CauseAddressFamily},
-		{"wrong checks", late, -1, 3, false, public, private, CauseICERefused},
+		{"no check", late, -1, 0, false, public, public, diagnosis.CauseNoICE},
+		{"no check, private peer", late, -1, 0, false, "192.168.1.2", private, diagnosis.CauseNoICE},
+		{"no check, unknown peer address", late, -1, 0, false, "", private, diagnosis.CauseNoICE},
+		{"a private address offered to the internet", late, -1, 0, false, public, private, diagnosis.CausePrivateAddress},
+		{"carrier-grade NAT address", late, -1, 0, false, public, "100.64.1.1", diagnosis.CausePrivateAddress},
+		{"only another IP version", late, -1, 0, false, "2001:db8::1", public, diagnosis.CauseAddressFamily},
+		{"wrong checks", late, -1, 3, false, public, private, diagnosis.CauseICERefused},
 		{"reached late", late + time.Second, late, 1, false, public, public, ""},
-		{"no answer arrives", late + time.Second, time.Second, 9, false, public, public, CauseOneWay},
-		{"no handshake", late + time.Second, time.Second, 9, true, public, public, CauseDTLSTimeout},
+		{"no answer arrives", late + time.Second, time.Second, 9, false, public, public, diagnosis.CauseOneWay},
+		{"no handshake", late + time.Second, time.Second, 9, true, public, public, diagnosis.CauseDTLSTimeout},
 	} {
 		var e diagnostics
 		e.checks.Store(tt.checks)
@@ -162,8 +163,8 @@ func TestWaitingCause(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 		s.traces.Add([]byte("mine"), start.Add(tt.since)) // a check that uses an old answer
-		if got := s.waitingCause(&e, start.Add(tt.since), start, first); first.IsZero() && tt.want != "" && got != CauseICERefused {
-			t.Errorf("%s, with an old answer: got %q, want %q", tt.name, got, CauseICERefused)
+		if got := s.waitingCause(&e, start.Add(tt.since), start, first); first.IsZero() && tt.want != "" && got != diagnosis.CauseICERefused {
+			t.Errorf("%s, with an old answer: got %q, want %q", tt.name, got, diagnosis.CauseICERefused)
 		}
 	}
 }
@@ -176,12 +177,12 @@ func TestRelayRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name, session string
 		from          netip.Addr
-		want          Cause
+		want          diagnosis.Cause
 	}{
-		{"its own credentials", "node.session1", netip.Addr{}, CauseRelayRefused},
-		{"credentials that predate the session", "node.session2", client, CauseRelayRefused},
-		{"another session", "node.session3", netip.MustParseAddr("198.51.100.8"), CauseNoICE},
-		{"another session on loopback", "node.session4", netip.MustParseAddr("127.0.0.1"), CauseNoICE},
+		{"its own credentials", "node.session1", netip.Addr{}, diagnosis.CauseRelayRefused},
+		{"credentials that predate the session", "node.session2", client, diagnosis.CauseRelayRefused},
+		{"another session", "node.session3", netip.MustParseAddr("198.51.100.8"), diagnosis.CauseNoICE},
+		{"another session on loopback", "node.session4", netip.MustParseAddr("127.0.0.1"), diagnosis.CauseNoICE},
 	} {
 		m.AddRelayRefusal("node.session1", client)
 		m.AddRelayRefusal("other", netip.MustParseAddr("127.0.0.1"))

@@ -15,6 +15,7 @@ import (
 	"github.com/pion/dtls/v3"
 	"github.com/pion/srtp/v3"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
@@ -117,7 +118,7 @@ func (v *Viewer) runHandshake(ctx context.Context, hs *handshake) {
 	sections, connected, err := v.startMedia(keys)
 	if err != nil {
 		_ = conn.Close() // sends close_notify
-		v.session.End(CauseInternal)
+		v.session.End(diagnosis.CauseInternal)
 		return
 	}
 	v.session.Connected(keys.Profile.String())
@@ -186,14 +187,14 @@ func extractKeys(conn *dtls.Conn, active bool) (egress.Keys, error) {
 }
 
 // handshakeCause returns the cause for a handshake that failed with err.
-func handshakeCause(err error, diag *diagnostics) Cause {
+func handshakeCause(err error, diag *diagnostics) diagnosis.Cause {
 	switch {
 	case errors.Is(err, errNoProfile):
-		return CauseNoProfile
+		return diagnosis.CauseNoProfile
 	case errors.Is(err, errFingerprint):
-		return CauseFingerprint
+		return diagnosis.CauseFingerprint
 	case errors.Is(err, context.DeadlineExceeded):
-		return CauseDTLSTimeout
+		return diagnosis.CauseDTLSTimeout
 	}
 	return diag.failureCause()
 }

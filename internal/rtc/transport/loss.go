@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
@@ -40,7 +41,7 @@ const (
 
 // sample updates the estimate and returns the problem with the path to the viewer, or
 // "" if there is none. Only the sweeper calls it.
-func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
+func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) diagnosis.Cause {
 	s.NACKs = max(w.nacks, s.NACKs-s.UnsentNACKs) // some players never stop asking for what the publisher's link has lost
 	if w.meter.Due(now) {
 		w.checkLargeArrived(s)
@@ -49,11 +50,11 @@ func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
 	poor := w.isPoor(now, s)
 	switch {
 	case w.unackedVideo >= blockedVideoSamples || w.unacked >= blockedSamples:
-		return CauseMediaBlocked
+		return diagnosis.CauseMediaBlocked
 	case poor && w.losesLargePackets(s.Arrival):
-		return CausePathMTU
+		return diagnosis.CausePathMTU
 	case poor:
-		return CausePoorLink
+		return diagnosis.CausePoorLink
 	}
 	return ""
 }

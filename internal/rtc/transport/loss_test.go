@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 )
 
@@ -72,58 +73,58 @@ func TestLossCause(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		seconds []second
-		want    Cause
+		want    diagnosis.Cause
 	}{
 		{"no loss", []second{{healthy, 5}}, ""},
-		{"nothing arrives", []second{{healthy, 2}, {unacked, 3}}, CauseMediaBlocked},
+		{"nothing arrives", []second{{healthy, 2}, {unacked, 3}}, diagnosis.CauseMediaBlocked},
 		{"nothing arrives for a moment", []second{{healthy, 2}, {unacked, 2}, {healthy, 1}}, ""},
 		// Chromium reports on audio up to 7.5 s apart, and sends an empty report each second for the idle video.
 		{"only audio, between its reports", []second{{healthy, 2}, {sent(50, 0, egress.Arrival{Reports: 1}), 8}}, ""},
-		{"only audio, and nothing arrives", []second{{healthy, 2}, {sent(50, 0, egress.Arrival{Reports: 1}), 10}}, CauseMediaBlocked},
+		{"only audio, and nothing arrives", []second{{healthy, 2}, {sent(50, 0, egress.Arrival{Reports: 1}), 10}}, diagnosis.CauseMediaBlocked},
 		{"video begins between reports on audio", []second{{sent(50, 0, egress.Arrival{Reports: 1}), 5}, {unacked, 1}}, ""},
 		{"a pause of the publisher", []second{{healthy, 2}, {sent(0, 0, egress.Arrival{Reports: 1}), 5}, {unacked, 1}}, ""},
 		{"a viewer who never reports", []second{{sent(100, 0, egress.Arrival{Large: 100}), 9}}, ""},
 		{
 			"random loss",
 			[]second{{healthy, 2}, {sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 6, StuckSmall: 4}), 4}},
-			CausePoorLink,
+			diagnosis.CausePoorLink,
 		},
 		{
 			"only large packets lost",
 			[]second{{healthy, 2}, {sent(100, 180, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 50}), 4}},
-			CausePathMTU,
+			diagnosis.CausePathMTU,
 		},
 		{
 			"a queue overflows, and a lower layer has random loss",
 			[]second{{healthy, 2}, {lossy(110, 40, 10, 120), 1}, {lossy(0, 30, 25, 150), 1}, {lossy(0, 30, 0, 10), 1}},
-			CausePoorLink,
+			diagnosis.CausePoorLink,
 		},
 		{
 			"large packets arrive again",
 			[]second{{healthy, 2}, {lossy(60, 40, 55, 300), 4}, {lossy(4, 30, 0, 100), 1}, {lossy(0, 30, 0, 10), 1}},
-			CausePoorLink,
+			diagnosis.CausePoorLink,
 		},
 		// These two have the counts of Chromium behind a small MTU. Not every lost packet is counted as stuck.
 		{
 			"the MTU shrinks",
 			[]second{{healthy, 2}, {lossy(119, 20, 30, 157), 1}, {lossy(79, 33, 48, 1138), 1}, {lossy(1, 20, 4, 1337), 1}},
-			CausePathMTU,
+			diagnosis.CausePathMTU,
 		},
 		{
 			"a small MTU from the start",
 			[]second{{lossy(71, 14, 0, 48), 1}, {lossy(53, 34, 4, 928), 1}, {lossy(1, 4, 4, 1116), 1}, {lossy(12, 7, 3, 1069), 1}},
-			CausePathMTU,
+			diagnosis.CausePathMTU,
 		},
 		{
 			"almost all packets are large",
 			[]second{{sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 99, Small: 1, StuckLarge: 10}), 4}},
-			CausePoorLink,
+			diagnosis.CausePoorLink,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var w lossMonitor
 			var s egress.ViewerStats
-			now, got := time.Unix(1_000, 0), Cause("")
+			now, got := time.Unix(1_000, 0), diagnosis.Cause("")
 			for _, sec := range tt.seconds {
 				for range sec.times {
 					now = now.Add(time.Second)

@@ -13,6 +13,7 @@ import (
 	"github.com/pion/sdp/v3"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
@@ -104,22 +105,22 @@ func (p *Publisher) handleState(state webrtc.PeerConnectionState) {
 
 // closeCause returns why the PeerConnection was closed: a failed handshake if an alert
 // was seen before it connected, and otherwise the peer's close_notify.
-func (p *Publisher) closeCause() Cause {
+func (p *Publisher) closeCause() diagnosis.Cause {
 	p.mu.Lock()
 	up := p.up
 	p.mu.Unlock()
 	if !up && (p.diag.alertIn.Load() != 0 || p.diag.alertOut.Load() != 0) {
 		return p.diag.failureCause()
 	}
-	return CausePeerClosed
+	return diagnosis.CausePeerClosed
 }
 
 // refineEndCause returns CauseFingerprint if the peer's certificate does not match the
 // offer, and c otherwise.
-func (p *Publisher) refineEndCause(c Cause) Cause {
+func (p *Publisher) refineEndCause(c diagnosis.Cause) diagnosis.Cause {
 	cert := p.pc.SCTP().Transport().GetRemoteCertificate()
 	if len(cert) > 0 && !matchesFingerprint(p.fingerprints, cert) {
-		return CauseFingerprint
+		return diagnosis.CauseFingerprint
 	}
 	return c
 }
@@ -136,7 +137,7 @@ func (p *Publisher) markConnected() {
 		var err error
 		if p.session.Notify(func() { err = p.onConnected() }) && err != nil {
 			p.group.cfg.Log.Info("publisher refused after connecting", "err", err)
-			p.session.End(CauseReplaced)
+			p.session.End(diagnosis.CauseReplaced)
 		}
 	})
 }
@@ -199,14 +200,14 @@ func (p *Publisher) Sweep(now time.Time) {
 		// No check has arrived for the new ICE session. Media may still arrive on the old
 		// one, but pion no longer sends to it.
 		restarted.After(checked) && now.Sub(restarted) > p.group.cfg.ConsentTimeout:
-		p.session.End(CauseConsentLost)
+		p.session.End(diagnosis.CauseConsentLost)
 	default:
 		p.route.KeepAlive(now)
 	}
 }
 
 // Diagnose returns the current problem with the connection, or "" if there is none.
-func (p *Publisher) Diagnose(now time.Time) Cause {
+func (p *Publisher) Diagnose(now time.Time) diagnosis.Cause {
 	p.mu.Lock()
 	up, restarted := p.up, p.restarted
 	p.mu.Unlock()
@@ -215,20 +216,20 @@ func (p *Publisher) Diagnose(now time.Time) Cause {
 	case !up:
 		return p.attempt().waitingCause(p.diag, now, p.created, p.route.FirstCheck())
 	case now.Sub(lastReceived) >= noticeAfter && p.in.sentFromUnknownAddr(p.group.cfg.Mux.Traces, now):
-		return CauseAddressChanged
+		return diagnosis.CauseAddressChanged
 	case p.diag.pathLost(now, lastReceived):
-		return CausePathLost
+		return diagnosis.CausePathLost
 	case restarted.After(p.route.LastCheck()) && now.Sub(restarted) >= noticeAfter:
-		return CauseICERefused // media on the old ICE session does not count; see Sweep
+		return diagnosis.CauseICERefused // media on the old ICE session does not count; see Sweep
 	}
 	return ""
 }
 
 // Refine returns a more specific cause for the media problem c. Media may appear to be
 // missing because its packets match no track.
-func (p *Publisher) Refine(c Cause, now time.Time) Cause {
-	if (c == CauseNoRTP || c == CauseNoVideo || c == CauseSilent) && now.Sub(p.in.lastUnmatchedAt()) < unmatchedRetention {
-		return CauseUnknownPackets
+func (p *Publisher) Refine(c diagnosis.Cause, now time.Time) diagnosis.Cause {
+	if (c == diagnosis.CauseNoRTP || c == diagnosis.CauseNoVideo || c == diagnosis.CauseSilent) && now.Sub(p.in.lastUnmatchedAt()) < unmatchedRetention {
+		return diagnosis.CauseUnknownPackets
 	}
 	return c
 }

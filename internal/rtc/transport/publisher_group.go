@@ -9,6 +9,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/media/packet"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
 )
@@ -70,7 +71,7 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 		nominated:    make(chan struct{}, 1),
 	}
 	p.in = newInbound(p, sectionsOf(o.WithoutData(), plan))
-	p.media = newMediaReceiver(p.in, p.ssrc, func() { p.session.End(CauseTooMany) })
+	p.media = newMediaReceiver(p.in, p.ssrc, func() { p.session.End(diagnosis.CauseTooMany) })
 	p.route = mux.NewRoute(g.cfg.Mux, p.diag, p.media) // pion may report states before the answer exists
 	p.route.SuppressCloseNotify = o.HangsOnCloseNotify
 	if err := p.offer.UnmarshalString(plan.Offer); err != nil {

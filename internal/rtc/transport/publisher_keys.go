@@ -9,6 +9,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/protect"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // connField is the offset of the DTLS connection in a webrtc.DTLSTransport. Pion exports
@@ -41,7 +42,7 @@ func (p *Publisher) awaitKeys(active bool) {
 		}
 		if err := p.startMedia(p.group.connField.read(t), active); err != nil {
 			p.group.cfg.Log.Warn("cannot derive SRTP keys", "session", p.peer.SessionID, "err", err)
-			p.session.End(CauseInternal)
+			p.session.End(diagnosis.CauseInternal)
 		}
 	})
 }

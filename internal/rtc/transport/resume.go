@@ -11,6 +11,7 @@ import (
 
 	"github.com/pion/dtls/v3"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 )
 
@@ -205,7 +206,7 @@ func (v *Viewer) processAlert(now time.Time) {
 		v.alerts.busy = false
 		v.mu.Unlock()
 		if ended {
-			v.session.End(CausePeerClosed)
+			v.session.End(diagnosis.CausePeerClosed)
 		}
 	})
 }

@@ -1,6 +1,10 @@
 package transport
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+)
 
 // The hooks in this file exist for the tests of package session, which drive transports
 // through a real Table and cannot see an export_test.go of this package.
@@ -43,6 +47,6 @@ func SkipHandshake(v *Viewer) {
 
 // InspectPublisher returns when the last datagram from p arrived, and the cause that would
 // be reported if no valid check had.
-func InspectPublisher(p *Publisher) (lastReceived time.Time, noICE Cause) {
+func InspectPublisher(p *Publisher) (lastReceived time.Time, noICE diagnosis.Cause) {
 	return p.route.LastReceived(), p.attempt().noICECause(p.diag, time.Now())
 }

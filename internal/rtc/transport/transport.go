@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
@@ -40,7 +41,7 @@ type Session interface {
 	Connected(profile string)
 	// End ends the session. It must return immediately, and arrange for the transport's
 	// Close to be called on another goroutine.
-	End(Cause)
+	End(diagnosis.Cause)
 }
 
 // Peer identifies the client of a transport in logs and diagnoses.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pion/dtls/v3"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/egress"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/negotiate"
@@ -115,7 +116,7 @@ func (v *Viewer) HandleCheck(r *mux.Responder, _ []byte, from netip.AddrPort) {
 	switch result {
 	case mux.CheckAccepted, mux.CheckNominated:
 		if v.refuseCheck(r, g, from) {
-			v.session.End(CauseConsentLost)
+			v.session.End(diagnosis.CauseConsentLost)
 			return
 		}
 		v.diag.CheckAccepted(result == mux.CheckNominated)
@@ -255,7 +256,7 @@ func (v *Viewer) Sweep(now time.Time) {
 		}
 	case phaseDropping, phaseDropped:
 		if now.Sub(unixTime(v.lastReceived.Load())) > v.group.cfg.ConsentTimeout {
-			v.session.End(CauseConsentLost)
+			v.session.End(diagnosis.CauseConsentLost)
 			return
 		}
 		v.mu.Lock()
@@ -291,7 +292,7 @@ func (v *Viewer) KeepAlive(now time.Time) {
 }
 
 // Diagnose returns the current problem with the connection, or "" if there is none.
-func (v *Viewer) Diagnose(now time.Time) Cause {
+func (v *Viewer) Diagnose(now time.Time) diagnosis.Cause {
 	v.mu.Lock()
 	p, pair := v.phase, v.pair
 	v.mu.Unlock()
@@ -299,9 +300,9 @@ func (v *Viewer) Diagnose(now time.Time) Cause {
 	case p <= phaseHandshaking:
 		return v.attempt().waitingCause(&v.diag, now, v.created, unixTime(v.firstCheck.Load()))
 	case v.group.mux.Stalled(pair, now):
-		return CauseTCPStalled
+		return diagnosis.CauseTCPStalled
 	case v.diag.pathLost(now, unixTime(v.lastReceived.Load())):
-		return CausePathLost
+		return diagnosis.CausePathLost
 	}
 	return ""
 }
@@ -309,8 +310,8 @@ func (v *Viewer) Diagnose(now time.Time) Cause {
 // Refine returns the cause to report, given the media problem c. If c is "" or was
 // inferred from keyframe requests, packet loss seen in the viewer's reports and NACKs takes its place.
 // Refine must not be called concurrently.
-func (v *Viewer) Refine(c Cause, now time.Time) Cause {
-	isInferred := c == CauseProfile || c == CauseDecodeFailed
+func (v *Viewer) Refine(c diagnosis.Cause, now time.Time) diagnosis.Cause {
+	isInferred := c == diagnosis.CauseProfile || c == diagnosis.CauseDecodeFailed
 	if problem := v.loss.sample(now, v.egress.Stats()); c == "" || isInferred && problem != "" {
 		return problem
 	}

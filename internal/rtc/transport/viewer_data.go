@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/mux"
 )
 
@@ -30,7 +31,7 @@ func (v *Viewer) startData() {
 		defer close(v.data.done)
 		defer cancel()
 		if v.runData(ctx) {
-			v.session.End(CausePeerClosed)
+			v.session.End(diagnosis.CausePeerClosed)
 		}
 	})
 }
@@ -76,7 +77,7 @@ func (v *Viewer) runData(ctx context.Context) (peerClosed bool) {
 	conn, err := v.resumeOn(pipe, epochEncrypted) //nolint:contextcheck // it does not wait for the network
 	if err != nil {
 		v.group.log.Warn("cannot resume DTLS", "session", v.peer.SessionID, "err", err)
-		v.session.End(CauseInternal)
+		v.session.End(diagnosis.CauseInternal)
 		return false
 	}
 	v.mu.Lock()

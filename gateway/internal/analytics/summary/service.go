@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/access"
 	"github.com/sluicemedia/sluice/gateway/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 const (
@@ -97,7 +97,7 @@ func (s *Service) Summarize(ctx context.Context, r Request, scope access.Scope) 
 	}
 	for _, causes := range []map[string]int64{result.Totals.DropCauses, result.Totals.TroubleCauses} {
 		for cause := range causes {
-			if a, known := session.Cause(cause).Advice(); known {
+			if a, known := diagnosis.Cause(cause).Advice(); known {
 				result.Advice[cause] = advice{a.Title, a.Publisher, a.Viewer}
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/base/linkpreview"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/web"
 )
 
@@ -20,7 +20,7 @@ import (
 type Handlers struct {
 	Pages    *web.Pages
 	OpenAPI  []byte // nil for none
-	Advice   func(session.Cause) (session.Advice, bool)
+	Advice   func(diagnosis.Cause) (diagnosis.Advice, bool)
 	Node     *node.Node
 	IsPublic func(cluster.Room) bool
 }

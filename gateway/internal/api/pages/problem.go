@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/api"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // problem explains a problem type or a session's cause. A name that is both has one meaning.
@@ -19,7 +19,7 @@ func (h *Handlers) problem(w http.ResponseWriter, r *api.Request) error {
 		page.Title, page.Paragraphs = t.Title, []string{t.Remedy}
 		kinds = append(kinds, fmt.Sprintf("Problem %s, HTTP status %d.", name, t.Status))
 	}
-	if advice, ok := h.Advice(session.Cause(name)); ok {
+	if advice, ok := h.Advice(diagnosis.Cause(name)); ok {
 		if page.Title == "" {
 			page.Title = advice.Title
 		}
@@ -34,7 +34,7 @@ func (h *Handlers) problem(w http.ResponseWriter, r *api.Request) error {
 	return nil
 }
 
-func adviceParagraphs(advice session.Advice) (paragraphs []string) {
+func adviceParagraphs(advice diagnosis.Advice) (paragraphs []string) {
 	if advice.Publisher == advice.Viewer {
 		return []string{advice.Publisher}
 	}

@@ -15,7 +15,7 @@ import (
 var neverShown = []string{
 	// Answers to requests that a page does not send.
 	"method-not-allowed", "media-type", "json-malformed", "idempotency-key-malformed", "idempotency-key-reused", "alias-without-room",
-	"fragment-malformed", "sdp-direction", "sdp-too-many-tracks", "sdp-multiple-streams", "sdp-no-bundle", "sdp-no-rtcp-mux",
+	"fragment-malformed", "sdp-direction", "sdp-too-many-tracks", "sdp-no-bundle", "sdp-no-rtcp-mux",
 	"dtls-setup", "events-unknown", "precondition-missing", "sdp-unexpected", "offer-unanswered", "rtsp-off",
 	// Answers about a running session, which the client handles by itself.
 	"stream-not-found", "too-many-streams", "other-identity", "token-not-newer", "direct-off", "layer-unknown", "precondition-failed",

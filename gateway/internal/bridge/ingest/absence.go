@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // absence explains announced tracks that have no frames, as far as the SFU cannot.
@@ -25,12 +25,12 @@ func (a *absence) observe(f bridge.Frame) {
 }
 
 // refine adjusts a diagnosis. Any goroutine may call it.
-func (a *absence) refine(cause session.Cause) session.Cause {
+func (a *absence) refine(cause diagnosis.Cause) diagnosis.Cause {
 	switch {
 	case a.reader != nil && a.reader.LacksKeyframe():
-		return session.CauseNoKeyframe
+		return diagnosis.CauseNoKeyframe
 	case cause == "" && a.noAudio.Load():
-		return session.CauseNoAudio
+		return diagnosis.CauseNoAudio
 	}
 	return cause
 }

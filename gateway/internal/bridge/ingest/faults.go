@@ -1,6 +1,9 @@
 package ingest
 
-import "github.com/sluicemedia/sluice/internal/rtc/session"
+import (
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/session"
+)
 
 // Fault says why viewers do not get a track that needs conversion. It is "" if they do.
 type Fault string
@@ -42,7 +45,7 @@ func (s *Service) Faults(room, publication, id string) (faults Faults) {
 	case p.media.losesAudio():
 		faults.Audio = NotConverted
 	}
-	if p.session.Info().Cause == session.CauseBFrames {
+	if p.session.Info().Cause == diagnosis.CauseBFrames {
 		faults.Video = NotConverted
 		if _, err := s.cfg.FFmpeg.Path(); err != nil {
 			faults.Video = NoFFmpeg

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 const (
@@ -39,7 +39,7 @@ type forwarder struct {
 	abort   func()
 	running sync.WaitGroup
 	done    chan struct{}
-	cause   session.Cause // set before done is closed
+	cause   diagnosis.Cause // set before done is closed
 }
 
 // forward opens a session on another node. ctx limits only the wait for its decision.
@@ -48,7 +48,7 @@ func forward(ctx context.Context, transport http.RoundTripper, owner *memory.Acc
 	body, w := io.Pipe()
 	f := &forwarder{
 		formats: formats{}, queue: make(chan frameMessage, maxQueuedFrames), moves: make(chan url.Values, 1), done: make(chan struct{}),
-		cause: session.CauseNodeLost, abort: func() { cancel(); _ = body.Close() },
+		cause: diagnosis.CauseNodeLost, abort: func() { cancel(); _ = body.Close() },
 	}
 	f.account = owner.Part(memory.Queues)
 	f.account.Set(maxQueuedFrames * messageSize)
@@ -145,9 +145,9 @@ func (f *forwarder) ended() <-chan struct{} { return f.done }
 func (f *forwarder) asked() <-chan url.Values { return f.moves }
 
 // close implements sink.
-func (f *forwarder) close(c session.Cause) session.Cause {
+func (f *forwarder) close(c diagnosis.Cause) diagnosis.Cause {
 	f.enqueue(frameMessage{End: c})
-	if c == session.CauseNodeLost {
+	if c == diagnosis.CauseNodeLost {
 		f.abort()
 	}
 	defer time.AfterFunc(endTimeout, f.abort).Stop()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/base/retry"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // maxLead is how far a stream over TCP may be ahead of real time, so that a file that is sent at
@@ -79,14 +79,14 @@ func copyFrames(ctx context.Context, r *meteredReader, protocol string, repair c
 }
 
 // causeOf returns the cause for an error of copyFrames.
-func causeOf(err error) session.Cause {
+func causeOf(err error) diagnosis.Cause {
 	switch {
 	case errors.Is(err, bridge.ErrMalformed):
-		return session.CauseMalformed
+		return diagnosis.CauseMalformed
 	case errors.Is(err, bridge.ErrNoKeyframe):
-		return session.CauseNoKeyframe
+		return diagnosis.CauseNoKeyframe
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return session.CauseSilent
+		return diagnosis.CauseSilent
 	}
-	return session.CausePeerClosed
+	return diagnosis.CausePeerClosed
 }

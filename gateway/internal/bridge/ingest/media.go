@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/gateway/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/frameio"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
@@ -132,15 +133,15 @@ func (m *media) report(at time.Duration, now time.Time) {
 }
 
 // refine adjusts the SFU's diagnosis for what is converted. Any goroutine may call it.
-func (m *media) refine(trouble sfu.Trouble) session.Cause {
+func (m *media) refine(trouble sfu.Trouble) diagnosis.Cause {
 	if t, l := m.cfg.Transcoder, m.labels; trouble == sfu.BFrames && t.CanTranscode(l.Room, l.Publication) &&
 		t.Status(l.Room, l.Publication).State != transcode.Unavailable {
 		trouble = ""
 	}
 	if (trouble == "" || trouble == sfu.NoRTP) && m.losesAudio() {
-		return session.CauseAudioCodec
+		return diagnosis.CauseAudioCodec
 	}
-	return session.Cause(trouble)
+	return diagnosis.Cause(trouble)
 }
 
 // losesAudio reports whether audio arrives that viewers do not get. Any goroutine may call it.

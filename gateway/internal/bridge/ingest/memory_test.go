@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // newLedger returns a running ledger of 64 MiB.
@@ -137,12 +137,12 @@ func TestForwardedFramesCount(t *testing.T) {
 		default:
 			t.Error("the largest queue was kept")
 		}
-		if got := greedy.close(session.CauseInternal); got != session.CauseNodeLost {
-			t.Errorf("got %q, want %q", got, session.CauseNodeLost)
+		if got := greedy.close(diagnosis.CauseInternal); got != diagnosis.CauseNodeLost {
+			t.Errorf("got %q, want %q", got, diagnosis.CauseNodeLost)
 		}
 		close(owner)
 		wantUsed(t, m, frameSize+queueSize) // the gob encoder's buffer
-		honest.close(session.CausePeerClosed)
+		honest.close(diagnosis.CausePeerClosed)
 		wantUsed(t, m, 0)
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // forwardPath takes a POST whose body and response are gob streams. The entry node sends a hello
@@ -35,7 +35,7 @@ type frameMessage struct {
 	Packets    bridge.Packets
 	PTS, DTS   time.Duration
 	Data       []byte
-	End        session.Cause
+	End        diagnosis.Cause
 }
 
 // size returns the bytes of the fields whose length the encoder chooses.
@@ -44,8 +44,8 @@ func (m frameMessage) size() int { return len(m.Data) + m.Format.Size() }
 // notice is a message of the owner. The first accepts the hello, unless it has a Problem.
 type notice struct {
 	Problem, Detail string
-	Query           url.Values    // of a request to move, which is any later notice without End
-	End             session.Cause // the session has ended
+	Query           url.Values      // of a request to move, which is any later notice without End
+	End             diagnosis.Cause // the session has ended
 }
 
 // formats holds the formats that one connection has carried last, by Format.Video.

@@ -13,7 +13,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/access"
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/frameio"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -90,22 +92,22 @@ func (s *Service) openPublisher(labels session.Labels, remote netip.Addr, reader
 	if err := p.reserve(); err != nil {
 		return nil, err
 	}
-	transport := session.TransportUDP
+	transport := mux.TransportUDP
 	if labels.Protocol == bridge.RTMP || labels.Protocol == bridge.RTSP {
-		transport = session.TransportTCP
+		transport = mux.TransportTCP
 	}
 	var err error
 	p.session, err = s.cfg.Sessions.OpenExternal(session.ExternalSetup{
 		ID: p.id, Role: session.RolePublisher, Labels: labels, Remote: remote, Transport: transport, Bytes: p.usedBytes,
-		Closed:   func(session.Cause) { p.claim.Close() },
-		Diagnose: func(now time.Time) session.Cause { return p.absence.refine(p.media.refine(p.claim.Diagnose(now))) },
+		Closed:   func(diagnosis.Cause) { p.claim.Close() },
+		Diagnose: func(now time.Time) diagnosis.Cause { return p.absence.refine(p.media.refine(p.claim.Diagnose(now))) },
 	})
 	if err != nil {
 		p.claim.Close()
 		return nil, err
 	}
 	if displaced := s.names.add(p.media.name(), p); displaced != nil {
-		displaced.session.Close(session.CauseReplaced)
+		displaced.session.Close(diagnosis.CauseReplaced)
 	}
 	return p, nil
 }
@@ -128,9 +130,9 @@ func (p *publisher) reserve() (err error) {
 		switch {
 		case p.session == nil:
 		case reason == sfu.EndReplaced:
-			p.session.Close(session.CauseReplaced)
+			p.session.Close(diagnosis.CauseReplaced)
 		default:
-			p.session.Close(session.CauseRoomEnded)
+			p.session.Close(diagnosis.CauseRoomEnded)
 		}
 	}
 	p.claim, err = p.media.cfg.Rooms.Publish(l.Room, l.Publication, cfg)
@@ -155,14 +157,14 @@ func (p *publisher) write(ctx context.Context, f bridge.Frame) {
 		p.awaitRecorders(ctx, f)
 	case errors.Is(err, sfu.ErrClosed): // the session has ended, or ClaimConfig.Ended closes it
 	case errors.Is(err, errVideoCodec):
-		p.session.Close(session.CauseVideoCodec)
+		p.session.Close(diagnosis.CauseVideoCodec)
 	case errors.Is(err, sfu.ErrPublicationBusy):
-		p.session.Close(session.CauseBusy)
+		p.session.Close(diagnosis.CauseBusy)
 	case errors.Is(err, sfu.ErrTooMany):
-		p.session.Close(session.CauseTooMany)
+		p.session.Close(diagnosis.CauseTooMany)
 	default:
 		p.media.cfg.Log.Info("stream is malformed", "session", session.PublicID(p.id), "err", err)
-		p.session.Close(session.CauseMalformed)
+		p.session.Close(diagnosis.CauseMalformed)
 	}
 }
 
@@ -208,9 +210,9 @@ func (p *publisher) forward(ctx context.Context, f bridge.Frame) error {
 // the tracks first catch up, because what they have not read is lost with the session.
 //
 //nolint:contextcheck,forbidigo,nolintlint // the stream's context ends with its connection
-func (p *publisher) finish(cause session.Cause) {
+func (p *publisher) finish(cause diagnosis.Cause) {
 	defer p.session.Close(cause)
-	if cause != session.CausePeerClosed {
+	if cause != diagnosis.CausePeerClosed {
 		return
 	}
 	ctx, stop := p.untilEnded(context.Background())
@@ -250,7 +252,7 @@ func (p *publisher) untilEnded(ctx context.Context) (context.Context, context.Ca
 func (*publisher) asked() <-chan url.Values { return nil }
 
 // close implements sink.
-func (p *publisher) close(c session.Cause) session.Cause {
+func (p *publisher) close(c diagnosis.Cause) diagnosis.Cause {
 	p.finish(c)
 	<-p.session.Done()
 	p.media.close()

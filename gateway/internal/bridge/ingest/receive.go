@@ -15,7 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/gateway/internal/room/placement"
 	"github.com/sluicemedia/sluice/internal/base/memory"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // entryTimeout is how long an entry node may send nothing. It reports a silent encoder before that.
@@ -81,19 +81,19 @@ func (s *Service) admitForwarded(ctx context.Context, h hello) (*publisher, erro
 }
 
 // readFrames passes the entry node's frames to p, and returns why they ended.
-func readFrames(ctx context.Context, messages *gob.Decoder, p *publisher) session.Cause {
-	silence := time.AfterFunc(entryTimeout, func() { p.session.Close(session.CauseNodeLost) })
+func readFrames(ctx context.Context, messages *gob.Decoder, p *publisher) diagnosis.Cause {
+	silence := time.AfterFunc(entryTimeout, func() { p.session.Close(diagnosis.CauseNodeLost) })
 	defer silence.Stop()
 	buffer := memory.AccountOf(p.media.labels.Value).Part(memory.Frames) // the decoder keeps its last message
 	for last := (formats{}); ; silence.Reset(entryTimeout) {
 		var m frameMessage
 		if messages.Decode(&m) != nil {
-			return session.CauseNodeLost
+			return diagnosis.CauseNodeLost
 		}
 		buffer.Set(int64(m.size()))
 		f := last.unpack(m)
 		if m.End != "" || f.Format == nil {
-			return cmp.Or(m.End, session.CauseInternal)
+			return cmp.Or(m.End, diagnosis.CauseInternal)
 		}
 		p.write(ctx, f)
 	}

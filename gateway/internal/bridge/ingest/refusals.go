@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -83,14 +84,14 @@ func (s *Service) LastRefusal(room string) (Refusal, bool) {
 // explain notes that the stream of an accepted encoder is refused, if that is why it ends. An encoder
 // whose codec is refused is also told so. explain then waits for it to close, because the reset of a
 // connection with unread input could overtake the text.
-func (s *Service) explain(ctx context.Context, request bridge.Request, r bridge.Reader, cause session.Cause) {
-	if cause != session.CauseVideoCodec && cause != session.CauseMalformed {
+func (s *Service) explain(ctx context.Context, request bridge.Request, r bridge.Reader, cause diagnosis.Cause) {
+	if cause != diagnosis.CauseVideoCodec && cause != diagnosis.CauseMalformed {
 		return
 	}
 	advice, _ := cause.Advice()
-	text := advice.Title + " " + advice.NextStep(session.RolePublisher)
+	text := advice.Title + " " + advice.ForPublisher()
 	s.NoteEncoder(request.Room, request.Protocol, string(cause), text)
-	if e, ok := r.(bridge.Explainer); ok && cause == session.CauseVideoCodec {
+	if e, ok := r.(bridge.Explainer); ok && cause == diagnosis.CauseVideoCodec {
 		e.Explain(text)
 		_ = retry.Sleep(ctx, time.Second) // ctx ends with the connection
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/gateway/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -19,7 +20,7 @@ const statusInterval = time.Second
 // SourceStatus describes a source that has a session.
 type SourceStatus struct {
 	OnAir bool // viewers get its frames
-	Cause session.Cause
+	Cause diagnosis.Cause
 	Err   error // of its Reader, if that has ended the session
 }
 
@@ -61,7 +62,7 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 	watchSource(ctx, p, update)
 	_ = metered.Close()
 	copying.Wait()
-	end := SourceStatus{Cause: p.close(session.CauseDeleted)}
+	end := SourceStatus{Cause: p.close(diagnosis.CauseDeleted)}
 	if end.Cause == causeOf(readErr) {
 		end.Err = readErr
 	}
@@ -79,9 +80,9 @@ func watchSource(ctx context.Context, p *publisher, update func()) {
 		case <-p.ended():
 			return
 		case <-ctx.Done():
-			cause := session.CauseDeleted
+			cause := diagnosis.CauseDeleted
 			if errors.Is(context.Cause(ctx), gate.ErrGaveWay) {
-				cause = session.CauseOverloaded
+				cause = diagnosis.CauseOverloaded
 			}
 			p.session.Close(cause)
 			return
@@ -90,9 +91,9 @@ func watchSource(ctx context.Context, p *publisher, update func()) {
 }
 
 // trackFault returns the cause of a session if it means that viewers lack a track, and otherwise "".
-func trackFault(c session.Cause) session.Cause {
+func trackFault(c diagnosis.Cause) diagnosis.Cause {
 	switch c {
-	case session.CauseNoVideo, session.CauseNoKeyframe, session.CauseBFrames, session.CauseNoAudio, session.CauseAudioCodec:
+	case diagnosis.CauseNoVideo, diagnosis.CauseNoKeyframe, diagnosis.CauseBFrames, diagnosis.CauseNoAudio, diagnosis.CauseAudioCodec:
 		return c
 	default:
 		return ""

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/gateway/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -49,7 +50,7 @@ func TestWaitsEndWithTheSession(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			defer p.close(session.CauseDeleted)
+			defer p.close(diagnosis.CauseDeleted)
 			f, err := new(fastReader).Read()
 			p.write(ctx, f)
 			return err

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/media/frames"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -44,7 +45,7 @@ type sink interface {
 	// asked receives the query for the next session when the session's node drains.
 	asked() <-chan url.Values
 	// close ends the session, unless it has ended, and returns the cause that it ended with.
-	close(session.Cause) session.Cause
+	close(diagnosis.Cause) diagnosis.Cause
 }
 
 // stream is an encoder on its entry node.
@@ -97,13 +98,13 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 		return err
 	}
 	st.service.refusals.forget(st.request.Room)
-	cause := session.CausePeerClosed
+	cause := diagnosis.CausePeerClosed
 	if conn, err := e.Accept(); err == nil {
 		st.account.OnEnd(st.cancel)
 		r := meter(conn, st.account)
 		log := cfg.Log.With("protocol", st.request.Protocol, "room", st.request.Room, "publication", st.request.Publication)
 		var copying sync.WaitGroup
-		ended := make(chan session.Cause, 1)
+		ended := make(chan diagnosis.Cause, 1)
 		copying.Go(func() {
 			defer st.cancel()
 			recycler, recycles := conn.(bridge.Recycler)
@@ -126,7 +127,7 @@ func (st *stream) run(ctx context.Context, e bridge.Encoder) error {
 			cause = <-ended
 		}
 		if st.account.Ended() {
-			cause = session.CauseOverloaded
+			cause = diagnosis.CauseOverloaded
 		}
 		st.service.explain(ctx, st.request, conn, cause)
 		st.cancel()
@@ -223,7 +224,7 @@ func (st *stream) endHandover() (isCanceled bool) {
 	}
 	st.mu.Unlock()
 	st.forwarded.Store(st.node != st.service.cfg.Stages.Node.ID)
-	st.drop(&st.previous, session.CauseReplaced)
+	st.drop(&st.previous, diagnosis.CauseReplaced)
 	return isCanceled
 }
 
@@ -244,7 +245,7 @@ func (s *Service) admit(ctx context.Context, c admit.Client, h hello) (p *publis
 }
 
 // drop closes and removes one of the sinks, if it exists, and returns the cause that it ended with.
-func (st *stream) drop(s *sink, c session.Cause) session.Cause {
+func (st *stream) drop(s *sink, c diagnosis.Cause) diagnosis.Cause {
 	st.mu.Lock()
 	old := *s
 	*s = nil
@@ -253,14 +254,14 @@ func (st *stream) drop(s *sink, c session.Cause) session.Cause {
 		return c
 	}
 	c = old.close(c)
-	if c == session.CauseKicked { // whichever of its sessions the moderator saw
+	if c == diagnosis.CauseKicked { // whichever of its sessions the moderator saw
 		st.kicked = true
 	}
 	return c
 }
 
 // follow keeps the stream on its room's owner until ctx is done or its session ends for good.
-func (st *stream) follow(ctx context.Context) session.Cause {
+func (st *stream) follow(ctx context.Context) diagnosis.Cause {
 	n := st.service.cfg.Stages.Node
 	ticker := time.NewTicker(ownerInterval)
 	defer ticker.Stop()
@@ -277,15 +278,15 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 		}
 		select {
 		case <-ctx.Done():
-			return session.CauseDrained
+			return diagnosis.CauseDrained
 		case <-st.switched:
-			st.drop(&st.previous, session.CauseReplaced)
+			st.drop(&st.previous, diagnosis.CauseReplaced)
 		case <-previousEnded:
-			st.drop(&st.previous, session.CauseReplaced)
+			st.drop(&st.previous, diagnosis.CauseReplaced)
 		case query = <-st.current.asked():
 		case <-st.current.ended():
-			c := st.drop(&st.current, session.CauseInternal)
-			lost := c == session.CauseNodeLost || c == session.CauseSuperseded || c == session.CauseDrained && st.node != n.ID
+			c := st.drop(&st.current, diagnosis.CauseInternal)
+			lost := c == diagnosis.CauseNodeLost || c == diagnosis.CauseSuperseded || c == diagnosis.CauseDrained && st.node != n.ID
 			query = nil
 			if !lost || !st.resume(ctx) {
 				return c
@@ -294,10 +295,10 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 			owner, owned := n.Registry.Owner(st.request.Room)
 			switch member, _ := n.Member(st.node); {
 			case st.node != n.ID && !n.Alive(st.node):
-				st.drop(&st.current, session.CauseNodeLost)
+				st.drop(&st.current, diagnosis.CauseNodeLost)
 				query = nil
 				if !st.resume(ctx) {
-					return session.CauseNodeLost
+					return diagnosis.CauseNodeLost
 				}
 			case !owned, owner.Node == st.node, now.Before(nextMove):
 			case st.previous != nil: // it has moved again, and its owner would keep the previous session and end the current one
@@ -312,13 +313,13 @@ func (st *stream) follow(ctx context.Context) session.Cause {
 			}
 		}
 	}
-	return session.CauseKicked
+	return diagnosis.CauseKicked
 }
 
 // resume replaces a session that was lost with its node, and reports whether it has.
 func (st *stream) resume(ctx context.Context) bool {
 	cfg := &st.service.cfg
-	st.drop(&st.previous, session.CauseReplaced)
+	st.drop(&st.previous, diagnosis.CauseReplaced)
 	if st.kicked {
 		return false
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge/rtc"
 	"github.com/sluicemedia/sluice/gateway/internal/bridge/rtsp"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 )
 
 // attempt connects once, and returns the cause of the end. There is none if a destination has
@@ -73,7 +75,7 @@ func (t *task) pull(ctx context.Context, labels session.Labels, started func()) 
 		return t.refusalOf(err)
 	}
 	t.transport.record(prefersUDP, errors.Is(ended.Err, rtsp.ErrNoMedia))
-	ended.Cause = cmp.Or(ended.Cause, session.CausePeerClosed)
+	ended.Cause = cmp.Or(ended.Cause, diagnosis.CausePeerClosed)
 	return sourceFault(ended)
 }
 
@@ -97,7 +99,7 @@ func (t *task) push(ctx context.Context, labels session.Labels, started func()) 
 func (t *task) failure(err error) Fault {
 	t.s.cfg.Log.Debug("connection to another server failed", "room", t.record.id.Room, "target", t.record.Target, "err", err)
 	fault := faultOf(err)
-	if response, ok := errors.AsType[*session.ResponseError](err); ok {
+	if response, ok := errors.AsType[*whipclient.ResponseError](err); ok {
 		t.refusal = refusal{fault, time.Now().Add(response.RetryAfter)}
 	}
 	return fault

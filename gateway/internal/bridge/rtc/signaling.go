@@ -15,7 +15,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 )
 
 const maxHeaders = 16 << 10 // bytes in a response
@@ -32,8 +32,8 @@ type signaling struct {
 }
 
 // open sends the offer of pc and applies the answer, as whip.Client and whep.Client do.
-func (s *signaling) open(ctx context.Context, pc *webrtc.PeerConnection) (*session.ClientSession, error) {
-	client := session.Client{URL: s.remote.URL.String(), HTTP: &http.Client{Transport: s}, Trickle: true, NewPeerConnection: s.renew}
+func (s *signaling) open(ctx context.Context, pc *webrtc.PeerConnection) (*whipclient.ClientSession, error) {
+	client := whipclient.Client{URL: s.remote.URL.String(), HTTP: &http.Client{Transport: s}, Trickle: true, NewPeerConnection: s.renew}
 	opened, err := client.Open(ctx, pc)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), s.answerErr, redact(err))
@@ -126,11 +126,11 @@ func redact(err error) error {
 	if e, ok := errors.AsType[dialError](err); ok {
 		return e.error
 	}
-	if e, ok := errors.AsType[*session.ResponseError](err); ok {
+	if e, ok := errors.AsType[*whipclient.ResponseError](err); ok {
 		if e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden {
 			return fmt.Errorf("%w (status %d)", bridge.ErrUnauthorized, e.Status)
 		}
-		return fmt.Errorf("%w: %w", bridge.ErrRefused, &session.ResponseError{Status: e.Status, RetryAfter: e.RetryAfter})
+		return fmt.Errorf("%w: %w", bridge.ErrRefused, &whipclient.ResponseError{Status: e.Status, RetryAfter: e.RetryAfter})
 	}
 	if errors.As(err, new(*url.Error)) {
 		return errHTTP

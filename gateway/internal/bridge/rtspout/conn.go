@@ -22,6 +22,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/base/pending"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -62,7 +63,7 @@ func (c *conn) serve(ctx context.Context) {
 	cause := c.answer(ctx, sync.OnceFunc(func() { sender.Go(func() { c.viewer.send(c.write) }) }))
 	if c.viewer != nil {
 		if len(c.viewer.streams) == 0 {
-			cause = session.CauseNotLive
+			cause = diagnosis.CauseNotLive
 		}
 		c.viewer.session.Close(cause)
 	}
@@ -71,7 +72,7 @@ func (c *conn) serve(ctx context.Context) {
 }
 
 // answer responds to requests until the connection ends. It calls play after the response to PLAY.
-func (c *conn) answer(ctx context.Context, play func()) session.Cause {
+func (c *conn) answer(ctx context.Context, play func()) diagnosis.Cause {
 	limit, refilled := &io.LimitedReader{R: c.Conn, N: maxInput}, time.Now()
 	input := bufio.NewReader(limit)
 	_ = c.SetReadDeadline(time.Now().Add(setupTimeout)) // if it fails, so does the read
@@ -83,11 +84,11 @@ func (c *conn) answer(ctx context.Context, play func()) session.Cause {
 		switch {
 		case errors.Is(err, errSyntax) || err != nil && limit.N == 0:
 			_ = c.write(response{status: base.StatusBadRequest}.marshal(req.sequence))
-			return session.CauseMalformed
+			return diagnosis.CauseMalformed
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return session.CauseUnanswered
+			return diagnosis.CauseUnanswered
 		case err != nil:
-			return session.CausePeerClosed
+			return diagnosis.CausePeerClosed
 		case req.method == "":
 			continue
 		}
@@ -109,11 +110,11 @@ func (c *conn) write(b []byte) error {
 	return err
 }
 
-func causeOfWrite(err error) session.Cause {
+func causeOfWrite(err error) diagnosis.Cause {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return session.CauseTCPStalled
+		return diagnosis.CauseTCPStalled
 	}
-	return session.CausePeerClosed
+	return diagnosis.CausePeerClosed
 }
 
 func (c *conn) handle(ctx context.Context, req request) response {

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/gateway/internal/bridge/admit"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -47,7 +48,7 @@ func (s *Server) Apply(c cluster.Change) {
 	}
 	for _, viewer := range s.Sessions.List() {
 		if info := viewer.Info(); info.Role == session.RoleViewer && info.Labels.Protocol == bridge.RTSP && !s.isOn(info.Labels.Room) {
-			viewer.Close(session.CauseRoomEnded)
+			viewer.Close(diagnosis.CauseRoomEnded)
 		}
 	}
 }

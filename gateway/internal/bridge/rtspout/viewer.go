@@ -15,6 +15,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/gateway/internal/room/placement"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -66,7 +68,7 @@ func (s *Server) admit(ctx context.Context, r bridge.Request, conn io.Closer) (v
 		err = sfu.ErrNotLive
 	}
 	if err == nil && !s.isOn(r.Room) { // Apply may have missed the session
-		v.session.Close(session.CauseRoomEnded)
+		v.session.Close(diagnosis.CauseRoomEnded)
 	}
 	return v, err
 }
@@ -75,24 +77,24 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 	v, id := &viewer{rooms: s.Rooms, queued: make(chan struct{}, 1)}, s.Sessions.NewID()
 	opened := make(chan struct{}) // closed once v.session has its final value
 	defer close(opened)
-	end := func(cause session.Cause) {
+	end := func(cause diagnosis.Cause) {
 		<-opened
 		if v.session != nil {
 			v.session.Close(cause)
 		}
 	}
-	cfg := sfu.SubscriptionConfig{Session: session.PublicID(id), Ended: func() { end(session.CauseRoomEnded) }}
+	cfg := sfu.SubscriptionConfig{Session: session.PublicID(id), Ended: func() { end(diagnosis.CauseRoomEnded) }}
 	if access.AdmissionOf(labels).IsPublic() {
-		cfg.OffAir = func() { end(session.CauseRevoked) }
+		cfg.OffAir = func() { end(diagnosis.CauseRevoked) }
 	}
 	v.sub, err = s.Rooms.Subscribe(labels.Room, labels.Publication, cfg)
 	if err != nil {
 		return nil, err
 	}
 	v.session, err = s.Sessions.OpenExternal(session.ExternalSetup{
-		ID: id, Role: session.RoleViewer, Labels: labels, Remote: r.Remote, Transport: session.TransportTCP,
+		ID: id, Role: session.RoleViewer, Labels: labels, Remote: r.Remote, Transport: mux.TransportTCP,
 		Bytes: v.sent.Load, Diagnose: v.diagnose,
-		Closed: func(session.Cause) {
+		Closed: func(diagnosis.Cause) {
 			v.sub.Close()
 			_ = conn.Close()
 		},
@@ -104,13 +106,13 @@ func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (
 	return v, nil
 }
 
-func (v *viewer) diagnose(now time.Time) session.Cause {
-	cause := session.Cause(v.sub.Diagnose(now))
-	if cause == session.CauseBFrames && v.hasVideo.Load() { // only browsers cannot play them
+func (v *viewer) diagnose(now time.Time) diagnosis.Cause {
+	cause := diagnosis.Cause(v.sub.Diagnose(now))
+	if cause == diagnosis.CauseBFrames && v.hasVideo.Load() { // only browsers cannot play them
 		cause = ""
 	}
 	if cause == "" && v.lacksAudio.Load() {
-		return session.CauseNoAudio
+		return diagnosis.CauseNoAudio
 	}
 	return cause
 }
@@ -140,9 +142,9 @@ func (v *viewer) send(write func([]byte) error) {
 		case <-v.queued:
 		case now := <-ticker.C:
 			v.hasVideo.Store(v.streams[0].kind == "video" && v.streams[0].hasBegun())
-			v.lacksAudio.Store(v.lacks("audio"))                                 // not every client would return for it
-			if v.diagnose(now) == session.CauseCodecRefused || v.missesVideo() { // the client needs a new SDP
-				v.session.Close(session.CauseCodecRefused)
+			v.lacksAudio.Store(v.lacks("audio"))                                   // not every client would return for it
+			if v.diagnose(now) == diagnosis.CauseCodecRefused || v.missesVideo() { // the client needs a new SDP
+				v.session.Close(diagnosis.CauseCodecRefused)
 			}
 		}
 		now := time.Now()

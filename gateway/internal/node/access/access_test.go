@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -117,11 +117,11 @@ func TestJWTCannotPoseAsAStaticKey(t *testing.T) {
 func TestKickHoldsUntilItIsStored(t *testing.T) {
 	f := newFixture(t)
 	token := f.joinWithKey()
-	f.leases.open("s", "r", must(f.Authenticate(t.Context(), bearerToken(token))).bearer(), func(session.Cause) {})
+	f.leases.open("s", "r", must(f.Authenticate(t.Context(), bearerToken(token))).bearer(), func(diagnosis.Cause) {})
 	f.kicks.store = func(context.Context, cluster.Request, cluster.Revocation) (cluster.Revocation, error) {
 		return cluster.Revocation{}, cluster.ErrNoLeader
 	}
-	if err := f.Sessions.Kick(t.Context(), "s", "r", func(session.Cause) {}); !errors.Is(err, cluster.ErrNoLeader) {
+	if err := f.Sessions.Kick(t.Context(), "s", "r", func(diagnosis.Cause) {}); !errors.Is(err, cluster.ErrNoLeader) {
 		t.Errorf("got %v, want the registry's error", err)
 	}
 	f.Apply(cluster.Change{Kind: cluster.Reloaded})
@@ -161,14 +161,14 @@ func TestReservationOfAPublication(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		claimed  bool
-		cause    session.Cause
+		cause    diagnosis.Cause
 		reserved bool
 	}{
-		{false, session.CauseDeleted, true},
-		{false, session.CauseKicked, false},
-		{true, session.CauseConsentLost, true},
-		{true, session.CauseDeleted, false},
-		{true, session.CauseNoICE, false},
+		{false, diagnosis.CauseDeleted, true},
+		{false, diagnosis.CauseKicked, false},
+		{true, diagnosis.CauseConsentLost, true},
+		{true, diagnosis.CauseDeleted, false},
+		{true, diagnosis.CauseNoICE, false},
 	} {
 		p, holder, now := newPublications(), offer("ann", tc.claimed), time.Now()
 		p.hold(holder, now)

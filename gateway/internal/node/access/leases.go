@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // clockInterval is the longest wait while a lease is due: a timer alone would miss a
@@ -20,7 +20,7 @@ const clockInterval = 500 * time.Millisecond
 type lease struct {
 	room   string
 	opened time.Time
-	end    func(session.Cause) // called once at most, with no lock held
+	end    func(diagnosis.Cause) // called once at most, with no lock held
 
 	// Guarded by the lock of leases.
 	id     string // public session ID; "" for an event stream
@@ -78,7 +78,7 @@ func newLeases(revoked *revocations) *leases {
 
 // open starts a lease; session is the public ID, or "" for an event stream. The lease
 // ends at once if its token has expired or been revoked since it was verified.
-func (l *leases) open(session, room string, b bearer, end func(session.Cause)) *lease {
+func (l *leases) open(session, room string, b bearer, end func(diagnosis.Cause)) *lease {
 	x := &lease{id: session, room: room, opened: time.Now(), bearer: b, end: end, index: -1}
 	l.mu.Lock()
 	if session != "" {
@@ -104,7 +104,7 @@ func (l *leases) end(x *lease) {
 	present := l.remove(x)
 	l.mu.Unlock()
 	if present {
-		x.end(session.CauseRevoked)
+		x.end(diagnosis.CauseRevoked)
 	}
 }
 
@@ -293,7 +293,7 @@ func (l *leases) run(ctx context.Context) {
 	for {
 		over, next := l.expired(time.Now())
 		for _, x := range over {
-			x.end(session.CauseExpired)
+			x.end(diagnosis.CauseExpired)
 		}
 		var tick <-chan time.Time // nil if no lease has an expiry
 		if next > 0 {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // endLog records the name and cause of each lease that has ended.
@@ -20,8 +20,8 @@ type endLog struct {
 	list []string
 }
 
-func (e *endLog) of(name string) func(session.Cause) {
-	return func(c session.Cause) {
+func (e *endLog) of(name string) func(diagnosis.Cause) {
+	return func(c diagnosis.Cause) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.list = append(e.list, name+" "+string(c))
@@ -249,7 +249,7 @@ func TestLeasesConcurrentUse(t *testing.T) {
 			for i := range 200 {
 				id := fmt.Sprint(w, "-", i)
 				b := bearer{tokenID: id, identity: fmt.Sprint("who", i%10), expires: time.Now().Add(time.Duration(i%20) * time.Millisecond)}
-				l.open(id, "r", b, func(session.Cause) { mu.Lock(); ended[id]++; mu.Unlock() })
+				l.open(id, "r", b, func(diagnosis.Cause) { mu.Lock(); ended[id]++; mu.Unlock() })
 				switch i % 4 {
 				case 0:
 					l.revoke(cluster.Revocation{ID: id, TokenID: id})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -114,7 +115,7 @@ func (m *model) play(c *modelCredential) {
 	labels, done, err := m.f.Sessions.Admit(p, Target{Room: m.room.Name, Action: auth.Subscribe}, netip.Addr{}, nil)
 	defer must(done, err)()
 	s := &modelSession{of: c}
-	m.f.Sessions.Started(session.Event{Session: m.sessionID(len(m.sessions)), Labels: labels, Close: func(session.Cause) { s.ended = true }})
+	m.f.Sessions.Started(session.Event{Session: m.sessionID(len(m.sessions)), Labels: labels, Close: func(diagnosis.Cause) { s.ended = true }})
 	m.sessions = append(m.sessions, s)
 }
 
@@ -147,7 +148,7 @@ func (m *model) step() {
 	case "kick":
 		if i := m.random.IntN(len(m.sessions) + 1); i < len(m.sessions) && !m.sessions[i].ended {
 			s := m.sessions[i]
-			m.expect("kick", m.f.Sessions.Kick(ctx, m.sessionID(i), name, func(session.Cause) { s.ended = true }) == nil, true)
+			m.expect("kick", m.f.Sessions.Kick(ctx, m.sessionID(i), name, func(diagnosis.Cause) { s.ended = true }) == nil, true)
 			for c := s.of; c != nil; c = c.parent {
 				c.revoked = true
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -140,9 +141,9 @@ func (s *Sessions) unlockAndEnd(ctx context.Context, victims []*Admission) (free
 	var ends []func()
 	for _, a := range victims {
 		s.unconnected.remove(a.publication.room, a) // a concurrent offer needs another place
-		end, cause := a.end, session.CauseNoICE
+		end, cause := a.end, diagnosis.CauseNoICE
 		if a.external {
-			cause = session.CauseNoRTP
+			cause = diagnosis.CauseNoRTP
 		}
 		ends = append(ends, func() { end(cause) })
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -22,10 +23,10 @@ func (f *fixture) offer(identity, room, publication string) session.Labels {
 }
 
 // start starts the session of an offer, and returns its cause, which is empty while it runs.
-func (f *fixture) start(labels session.Labels, connected bool) *session.Cause {
-	cause := new(session.Cause)
+func (f *fixture) start(labels session.Labels, connected bool) *diagnosis.Cause {
+	cause := new(diagnosis.Cause)
 	e := session.Event{Session: fmt.Sprintf("%p", cause), Labels: labels, Connected: func() bool { return connected }}
-	e.Close = func(c session.Cause) {
+	e.Close = func(c diagnosis.Cause) {
 		if *cause == "" {
 			*cause, e.Cause = c, c
 			f.Sessions.Ended(e)

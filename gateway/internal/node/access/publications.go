@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // reservationTime is how long a publication stays reserved for a publisher that dropped out.
@@ -104,7 +104,7 @@ func (p *publications) available(a *Admission, now time.Time) bool {
 
 // hold registers a new session and returns the functions that end evicted ones. An
 // earlier offer that may not replace the new one would otherwise do so by connecting later.
-func (p *publications) hold(a *Admission, now time.Time) (evicted []func(session.Cause)) {
+func (p *publications) hold(a *Admission, now time.Time) (evicted []func(diagnosis.Cause)) {
 	if !p.available(a, now) { // it was taken while the offer was being read
 		return append(evicted, a.end)
 	}
@@ -118,7 +118,7 @@ func (p *publications) hold(a *Admission, now time.Time) (evicted []func(session
 }
 
 // release ends a session's hold, and reserves the name if its publisher may return.
-func (p *publications) release(a *Admission, cause session.Cause, now time.Time) {
+func (p *publications) release(a *Admission, cause diagnosis.Cause, now time.Time) {
 	if _, held := p.holders[a.publication][a]; !held {
 		return
 	}
@@ -131,12 +131,12 @@ func (p *publications) release(a *Admission, cause session.Cause, now time.Time)
 		return // the registry keeps the name, or it never had media
 	}
 	switch cause {
-	case session.CauseKicked, session.CauseRevoked, session.CauseRoomEnded, session.CauseReplaced, session.CauseBusy:
+	case diagnosis.CauseKicked, diagnosis.CauseRevoked, diagnosis.CauseRoomEnded, diagnosis.CauseReplaced, diagnosis.CauseBusy:
 		return
-	case session.CauseNoICE, session.CausePrivateAddress, session.CauseICERefused, session.CauseRelayRefused, session.CauseOneWay,
-		session.CauseDTLSTimeout, session.CauseDTLSFailed, session.CauseNoProfile, session.CauseFingerprint:
+	case diagnosis.CauseNoICE, diagnosis.CausePrivateAddress, diagnosis.CauseICERefused, diagnosis.CauseRelayRefused, diagnosis.CauseOneWay,
+		diagnosis.CauseDTLSTimeout, diagnosis.CauseDTLSFailed, diagnosis.CauseNoProfile, diagnosis.CauseFingerprint:
 		return // it never connected
-	case session.CauseDeleted, session.CausePeerClosed, session.CauseExpired:
+	case diagnosis.CauseDeleted, diagnosis.CausePeerClosed, diagnosis.CauseExpired:
 		// A guest that leaves, or whose token cannot be continued, frees the name. Encoders also send DELETE before they reconnect.
 		if a.bearer.Claimed {
 			return

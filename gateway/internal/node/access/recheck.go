@@ -2,7 +2,7 @@ package access
 
 import (
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // apply checks publishers again after a change of what they were admitted under.
@@ -19,7 +19,7 @@ func (s *Sessions) apply(c cluster.Change) {
 
 // recheckRoom calls recheck for the publishers of a room, or of AllRooms.
 func (s *Sessions) recheckRoom(room string) {
-	publishers := map[*Admission]func(session.Cause){}
+	publishers := map[*Admission]func(diagnosis.Cause){}
 	s.mu.Lock()
 	for key, holders := range s.publications.holders {
 		if key.room != room && room != AllRooms {
@@ -37,12 +37,12 @@ func (s *Sessions) recheckRoom(room string) {
 
 // recheck ends a publisher that its room would no longer admit. After a change of e2ee, its media
 // would be clear in an encrypted room, or the reverse.
-func (s *Sessions) recheck(a *Admission, end func(session.Cause)) {
+func (s *Sessions) recheck(a *Admission, end func(diagnosis.Cause)) {
 	switch room := lookupRoom(s.registry, a.publication.room); {
 	case room.E2EE != a.e2ee:
-		end(session.CauseRoomEnded)
+		end(diagnosis.CauseRoomEnded)
 	case s.checkName(a, room) != nil:
-		end(session.CauseBusy)
+		end(diagnosis.CauseBusy)
 	}
 }
 

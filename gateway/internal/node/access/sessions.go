@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
 	"github.com/sluicemedia/sluice/internal/base/memory"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -50,7 +51,7 @@ type Admission struct {
 	started   time.Time
 	external  bool        // it has another protocol than WebRTC
 	connected func() bool // an external session counts as connected once its media flows
-	end       func(session.Cause)
+	end       func(diagnosis.Cause)
 }
 
 // AdmissionOf returns the admission of a session. A session that did not pass
@@ -129,7 +130,7 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 func (s *Sessions) Started(e session.Event) {
 	a := AdmissionOf(e.Labels)
 	usage, closeSession := e.Usage, e.Close // so that the closures do not keep all of e
-	var evicted []func(session.Cause)
+	var evicted []func(diagnosis.Cause)
 	s.mu.Lock()
 	a.started, a.connected, a.end = time.Now(), e.Connected, e.Close
 	if e.Labels.Protocol != "" {
@@ -143,14 +144,14 @@ func (s *Sessions) Started(e session.Event) {
 		evicted = s.publications.hold(a, time.Now())
 	}
 	s.mu.Unlock()
-	a.account.OnEnd(func() { closeSession(session.CauseOverloaded) })
+	a.account.OnEnd(func() { closeSession(diagnosis.CauseOverloaded) })
 	s.open(e.Session, e.Labels.Room, a.bearer, e.Close)
 	for _, end := range evicted {
-		end(session.CauseBusy)
+		end(diagnosis.CauseBusy)
 	}
 	// The room may have changed since Admit.
 	if a.ended != nil && s.missedEnd(a) {
-		e.Close(session.CauseRoomEnded)
+		e.Close(diagnosis.CauseRoomEnded)
 	} else if a.publishes() {
 		s.recheck(a, e.Close)
 	}
@@ -176,11 +177,11 @@ func (s *Sessions) Ended(e session.Event) {
 // expire or are revoked. The caller calls done when the stream has ended.
 func (s *Sessions) Watch(p Principal, room string) (over <-chan struct{}, done func()) {
 	ended := make(chan struct{})
-	x := s.open("", room, p.bearer(), func(session.Cause) { close(ended) })
+	x := s.open("", room, p.bearer(), func(diagnosis.Cause) { close(ended) })
 	return ended, func() { s.leases.close(x) }
 }
 
-func (s *Sessions) open(id, room string, b bearer, end func(session.Cause)) *lease {
+func (s *Sessions) open(id, room string, b bearer, end func(diagnosis.Cause)) *lease {
 	x := s.leases.open(id, room, b, end)
 	if s.withdrawn(b, room) { // since the credentials were checked
 		s.leases.end(x)
@@ -227,14 +228,14 @@ func (s *Sessions) Refresh(id, room string, p Principal) error {
 // Kick ends a session and revokes, in its room, the tokens that it used. If the
 // registry cannot store that, Kick returns an error, but the revocation holds on
 // this node and is stored later.
-func (s *Sessions) Kick(ctx context.Context, id, room string, end func(session.Cause)) error {
+func (s *Sessions) Kick(ctx context.Context, id, room string, end func(diagnosis.Cause)) error {
 	tokens := s.leases.tokens(id, time.Now())
 	if !lookupRoom(s.registry, room).WaitingRoom { // in an open room, a token without an admission grants nothing
 		tokens = slices.DeleteFunc(tokens, func(b bearer) bool { return b.GuestID != "" && b.Admitted.IsZero() })
 	}
 	// Close it first, so that its cause is the kick and not the revocation.
 	s.leases.closeSession(id)
-	end(session.CauseKicked)
+	end(diagnosis.CauseKicked)
 	if err := s.kicks.add(ctx, room, tokens); err != nil {
 		return fmt.Errorf("%w: %w", &problem.Error{
 			Type:   "registry-unavailable",

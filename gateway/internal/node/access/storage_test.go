@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 func (f *fixture) tenant(rooms auth.Pattern) string {
@@ -20,8 +20,8 @@ func (f *fixture) tenant(rooms auth.Pattern) string {
 func (f *fixture) joinAndKick(moderator, room, identity string) string {
 	ctx := f.t.Context()
 	token := must(f.Join(ctx, JoinRequest{Room: room, Identity: identity, Credentials: bearerToken(moderator), PassLock: true})).Token
-	f.leases.open("s", room, must(f.Authenticate(ctx, bearerToken(token))).bearer(), func(session.Cause) {})
-	if err := f.Sessions.Kick(ctx, "s", room, func(session.Cause) {}); err != nil {
+	f.leases.open("s", room, must(f.Authenticate(ctx, bearerToken(token))).bearer(), func(diagnosis.Cause) {})
+	if err := f.Sessions.Kick(ctx, "s", room, func(diagnosis.Cause) {}); err != nil {
 		f.t.Fatal(err)
 	}
 	f.Sessions.TrimKicks(ctx, must(f.Authenticate(ctx, bearerToken(moderator))), room)

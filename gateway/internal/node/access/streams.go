@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 const (
@@ -30,7 +30,7 @@ func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-cha
 	if !listed {
 		b.unlisted = &p
 	}
-	x := a.Sessions.open("", room, b, func(session.Cause) { close(ended) })
+	x := a.Sessions.open("", room, b, func(diagnosis.Cause) { close(ended) })
 	if !listed && a.HasWaitingRoom(room) && !a.isAdmitted(p, room) { // either may have changed since Enter
 		a.unchecked.Add(room)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -33,7 +33,7 @@ func TestUnlistedStreamEndsWithItsCallersSession(t *testing.T) {
 		}
 	}
 	token, absent := f.joinWithKey(), enter(f.joinWithKey())
-	f.leases.open("s", "r", enter(token).bearer(), func(session.Cause) {})
+	f.leases.open("s", "r", enter(token).bearer(), func(diagnosis.Cause) {})
 	before := watch(enter(token))
 	must(f.registry.CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "r", WaitingRoom: true}))
 	after := watch(enter(token))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // A call's streams and sessions close some time after it has ended.
@@ -38,9 +38,9 @@ func TestKickWithoutAuthenticationEndsOneSession(t *testing.T) {
 	f.current = Verifiers{}
 	token := must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann"})).Token
 	guest := must(f.Offer(t.Context(), bearerToken(token), "r", auth.Publish)).bearer()
-	f.leases.open("screen", "r", guest, func(session.Cause) {})
-	f.leases.open("camera", "r", guest, func(session.Cause) { t.Error("the other session has ended") })
-	if err := f.Sessions.Kick(t.Context(), "screen", "r", func(session.Cause) {}); err != nil || len(f.registry.Revocations()) > 0 {
+	f.leases.open("screen", "r", guest, func(diagnosis.Cause) {})
+	f.leases.open("camera", "r", guest, func(diagnosis.Cause) { t.Error("the other session has ended") })
+	if err := f.Sessions.Kick(t.Context(), "screen", "r", func(diagnosis.Cause) {}); err != nil || len(f.registry.Revocations()) > 0 {
 		t.Errorf("got %v and %v, want no revocation", err, f.registry.Revocations())
 	}
 }

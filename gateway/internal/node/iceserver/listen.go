@@ -19,6 +19,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/memory"
 	"github.com/sluicemedia/sluice/internal/base/reach"
 	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
@@ -61,7 +62,7 @@ func Listen(cfg Config) (_ *TURN, err error) {
 		},
 		// Packets between TURN and this node's own media socket stay in memory.
 		Open: func(p turnsrv.Peer) turnsrv.Way {
-			return sessions.OpenPath(session.PathConfig{Peer: p.Relayed, Transport: session.TransportRelay, Writer: p.Writer, Ended: p.Ended})
+			return sessions.OpenPath(mux.PathConfig{Peer: p.Relayed, Transport: mux.TransportRelay, Writer: p.Writer, Ended: p.Ended})
 		},
 	}
 	if err = t.listenAll(cfg, &server); err == nil && len(server.Listeners) > 0 {
@@ -196,7 +197,7 @@ func (t *TURN) listenUDP(e *env.Env, addr netip.AddrPort, sessions *session.Tabl
 	if err != nil {
 		return nil, err
 	}
-	if err := udp.SetBuffers(c, session.SocketBuffer); err != nil {
+	if err := udp.SetBuffers(c, mux.SocketBuffer); err != nil {
 		t.log.Warn("TURN socket has the default buffer sizes", "err", err)
 	}
 	t.socket, err = udp.NewConn(c)

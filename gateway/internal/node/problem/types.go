@@ -80,7 +80,6 @@ var types = []Type{
 	{"fragment-malformed", http.StatusBadRequest, "The SDP fragment is invalid.", "Send an SDP fragment as in RFC 8840, with ice-ufrag, ice-pwd and the mid of a media section of the offer.", 0},
 	{"sdp-direction", http.StatusUnprocessableEntity, "A media section has the wrong direction.", "In every section, publishers offer sendonly or sendrecv, and viewers recvonly or sendrecv. The answer to a server offer must be recvonly.", 0},
 	{"sdp-too-many-tracks", http.StatusUnprocessableEntity, "The offer has more than one track of a kind.", "Offer at most one audio and one video section.", 0},
-	{"sdp-multiple-streams", http.StatusUnprocessableEntity, "The offer has more than one media stream.", "Add all tracks to one MediaStream.", 0},
 	{"sdp-no-common-codec", http.StatusUnprocessableEntity, "There is no common codec.", "Offer one of the codecs that the detail names.", 0},
 	{"sdp-no-bundle", http.StatusUnprocessableEntity, "The media sections are not bundled.", "Offer one BUNDLE group with all sections (bundlePolicy max-bundle).", 0},
 	{"sdp-no-rtcp-mux", http.StatusUnprocessableEntity, "RTCP is not multiplexed with RTP.", "Offer a=rtcp-mux (rtcpMuxPolicy require).", 0},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/whep"
 )
@@ -32,10 +33,10 @@ const (
 // endViewer ends a viewer within limit. Sluice's own clients expect close_notify, which other players ignore.
 func (c *Config) endViewer(s *session.Session, limit time.Duration) {
 	if events, err := c.WHEP.Events(s.ID()); err == nil && events.Read(whep.EventReconnect) {
-		s.Close(session.CauseDrained)
+		s.Close(diagnosis.CauseDrained)
 		return
 	}
-	s.Dismiss(session.CauseDrained, limit)
+	s.Dismiss(diagnosis.CauseDrained, limit)
 }
 
 // endAtStop ends the viewers of a node that is about to close its media port, and announces that its
@@ -120,7 +121,7 @@ func (r *run) endPublishers(ctx context.Context, publishers []*session.Session) 
 	r.Owner.ExpectPublishers(ctx, r.roomsOf(publishers), consentWait+returnWait)
 	for _, s := range publishers {
 		r.ended[s] = true
-		s.Dismiss(session.CauseDrained, consentWait)
+		s.Dismiss(diagnosis.CauseDrained, consentWait)
 	}
 	for _, e := range r.forwarded() {
 		e.Disconnect()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 )
 
@@ -17,7 +18,7 @@ type sessions struct {
 
 type publisher struct {
 	Protocol string
-	Cause    session.Cause
+	Cause    diagnosis.Cause
 }
 
 func (s *sessions) apply(e session.Event) {
@@ -51,12 +52,12 @@ func (s *sessions) apply(e session.Event) {
 
 // isLinkProblem reports whether a viewer's cause comes from its own connection. A lost path usually
 // means that the viewer has left.
-func isLinkProblem(c session.Cause) bool {
-	return c == session.CausePoorLink || c == session.CausePathMTU || c == session.CauseMediaBlocked || c == session.CauseTCPStalled
+func isLinkProblem(c diagnosis.Cause) bool {
+	return c == diagnosis.CausePoorLink || c == diagnosis.CausePathMTU || c == diagnosis.CauseMediaBlocked || c == diagnosis.CauseTCPStalled
 }
 
-func isDecodingProblem(c session.Cause) bool {
-	return c == session.CauseDecodeFailed || c == session.CauseProfile
+func isDecodingProblem(c diagnosis.Cause) bool {
+	return c == diagnosis.CauseDecodeFailed || c == diagnosis.CauseProfile
 }
 
 // total sums up a room on all nodes.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
 
@@ -32,13 +32,13 @@ const nodeRemedy = "Stop other programs on its machine, transcode fewer rooms, o
 
 // Judgment is a verdict with its reasons, in the JSON of the API.
 type Judgment struct {
-	Verdict  Verdict       `json:"verdict"`
-	Evidence string        `json:"evidence"`
-	Remedy   string        `json:"remedy,omitempty"`
-	Cause    session.Cause `json:"cause,omitempty"`    // of Session, or of the viewers
-	Session  string        `json:"session,omitempty"`  // the publisher that has the problem
-	Node     string        `json:"node,omitempty"`     // the one that is overloaded
-	Repaired bool          `json:"repaired,omitempty"` // viewers do not notice the problem
+	Verdict  Verdict         `json:"verdict"`
+	Evidence string          `json:"evidence"`
+	Remedy   string          `json:"remedy,omitempty"`
+	Cause    diagnosis.Cause `json:"cause,omitempty"`    // of Session, or of the viewers
+	Session  string          `json:"session,omitempty"`  // the publisher that has the problem
+	Node     string          `json:"node,omitempty"`     // the one that is overloaded
+	Repaired bool            `json:"repaired,omitempty"` // viewers do not notice the problem
 }
 
 // judge gives a room its verdict. A node's overload looks like a problem of the encoder, and that like
@@ -69,8 +69,8 @@ func judge(info sfu.RoomInfo, t total) Judgment {
 			return Judgment{Verdict: Node, Evidence: "The stream arrives on time, but ffmpeg on the node does not convert its video in time.", Remedy: nodeRemedy}
 		}
 		cause := t.Publishers[p.Session].Cause
-		if cause == session.CauseSilent && !isFault(cause, p) { // it may be one of many gaps
-			cause = session.Cause(p.Delivery)
+		if cause == diagnosis.CauseSilent && !isFault(cause, p) { // it may be one of many gaps
+			cause = diagnosis.Cause(p.Delivery)
 		}
 		if p.Live && isFault(cause, p) {
 			return blameEncoder(p, t.Publishers[p.Session].Protocol, cause)
@@ -88,11 +88,11 @@ func judge(info sfu.RoomInfo, t total) Judgment {
 }
 
 // describeGood returns the evidence for a stream whose publisher's cause is no fault.
-func describeGood(cause session.Cause, s sessions) string {
+func describeGood(cause diagnosis.Cause, s sessions) string {
 	switch {
-	case cause == session.CauseSilent, cause == session.CauseNoVideo:
+	case cause == diagnosis.CauseSilent, cause == diagnosis.CauseNoVideo:
 		return "No new picture arrives. That is normal for a still screen; otherwise check the encoder."
-	case cause == session.CauseNoAudio:
+	case cause == diagnosis.CauseNoAudio:
 		return "The picture arrives on time, but the sound has stopped. That is normal for silence; otherwise check the encoder."
 	case s.NotDecoding > 0:
 		return describeDecoding(s)
@@ -104,28 +104,28 @@ func describeGood(cause session.Cause, s sessions) string {
 
 // isFault reports whether a publisher's cause is one. A still screen has no frames, and without audio no packets.
 // Some cameras send no audio during silence.
-func isFault(cause session.Cause, p sfu.PublicationInfo) bool {
-	if cause == session.CauseSilent {
+func isFault(cause diagnosis.Cause, p sfu.PublicationInfo) bool {
+	if cause == diagnosis.CauseSilent {
 		return trackOf(p, "audio") != nil
 	}
-	if cause == session.CauseNoVideo {
+	if cause == diagnosis.CauseNoVideo {
 		return trackOf(p, "video") == nil
 	}
-	if cause == session.CauseNoAudio {
+	if cause == diagnosis.CauseNoAudio {
 		return trackOf(p, "audio") == nil
 	}
-	return cause != "" && cause != session.CauseMuted && cause != session.CauseNodeOverloaded
+	return cause != "" && cause != diagnosis.CauseMuted && cause != diagnosis.CauseNodeOverloaded
 }
 
-func blamePublisher(verdict Verdict, id string, cause session.Cause) Judgment {
+func blamePublisher(verdict Verdict, id string, cause diagnosis.Cause) Judgment {
 	advice, _ := cause.Advice() // empty for a cause of a newer node
-	return Judgment{Verdict: verdict, Evidence: advice.Title, Remedy: advice.NextStep(session.RolePublisher), Cause: cause, Session: id}
+	return Judgment{Verdict: verdict, Evidence: advice.Title, Remedy: advice.ForPublisher(), Cause: cause, Session: id}
 }
 
 // blameEncoder also says whether viewers see the loss of a poor link.
-func blameEncoder(p sfu.PublicationInfo, protocol string, cause session.Cause) Judgment {
+func blameEncoder(p sfu.PublicationInfo, protocol string, cause diagnosis.Cause) Judgment {
 	j := blamePublisher(Encoder, p.Session, cause)
-	if cause != session.CausePoorLink {
+	if cause != diagnosis.CausePoorLink {
 		return j
 	}
 	j.Repaired = p.Delivery == ""
@@ -153,7 +153,7 @@ func describeDecoding(s sessions) string {
 // blameDecoding never gives the verdict Encoder: the node does not decode, and one client may open many sessions.
 func blameDecoding(s sessions) Judgment {
 	j := Judgment{
-		Verdict: Viewers, Cause: session.CauseDecodeFailed, Evidence: describeDecoding(s),
+		Verdict: Viewers, Cause: diagnosis.CauseDecodeFailed, Evidence: describeDecoding(s),
 		Remedy: "Their players probably lack a decoder for this format. H264 Baseline plays almost everywhere.",
 	}
 	if 2*s.NotDecoding > s.Viewers {

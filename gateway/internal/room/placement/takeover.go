@@ -9,6 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/gateway/internal/room"
 	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -25,7 +26,7 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 	name, wasTakenOver := owner.Room, o.wasTakenOver(owner.Room)
 	var err error
 	if wasTakenOver {
-		_, err = o.closeDisplaced(ctx, name, owner.Node, session.CauseSuperseded, func(string) bool { return true })
+		_, err = o.closeDisplaced(ctx, name, owner.Node, diagnosis.CauseSuperseded, func(string) bool { return true })
 	}
 	hasPublishers := len(room.Publishers(o.sessions, name)) > 0
 	if err == nil && hasPublishers {
@@ -59,7 +60,7 @@ func (o *Owner) askToPull(ctx context.Context, name, owner string) error {
 // owner, and waits for their end. Otherwise one name would have two publishers. isDue is called with
 // the public ID of each, and spares it by returning false. isMissing reports that the owner does not have
 // the name of a live local publisher at all.
-func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause session.Cause, isDue func(id string) bool) (isMissing bool, err error) {
+func (o *Owner) closeDisplaced(ctx context.Context, name, owner string, cause diagnosis.Cause, isDue func(id string) bool) (isMissing bool, err error) {
 	publishers := room.Publishers(o.sessions, name)
 	if len(publishers) == 0 {
 		return false, nil
@@ -110,7 +111,7 @@ func (o *Owner) watchTransfers(ctx context.Context) {
 				continue
 			}
 			// After an error, the next round asks again.
-			if isMissing, err := o.closeDisplaced(ctx, name, owner, session.CauseReplaced, isDue); err == nil && isMissing {
+			if isMissing, err := o.closeDisplaced(ctx, name, owner, diagnosis.CauseReplaced, isDue); err == nil && isMissing {
 				_ = o.askToPull(ctx, name, owner)
 			}
 		}

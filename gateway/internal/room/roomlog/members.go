@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/gateway/internal/node"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // members holds the newest known incarnation of each node. The zero value is ready for concurrent use.
@@ -30,6 +30,6 @@ func (l *Log) NoteMember(id string, incarnation uint64, isDead bool) {
 	}
 	m.incarnations[id] = incarnation
 	if isDead || previous != 0 && previous != incarnation {
-		l.Hub.Leave(func(s string) bool { return node.OfSession(s) == id }, string(session.CauseNodeLost))
+		l.Hub.Leave(func(s string) bool { return node.OfSession(s) == id }, string(diagnosis.CauseNodeLost))
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/node/access"
 	"github.com/sluicemedia/sluice/gateway/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/whep"
@@ -152,12 +153,12 @@ func sortKey(since time.Time, id string) string {
 }
 
 // Advice returns c.Advice, extended with a hint if this node lacks ffmpeg or has only loopback candidates.
-func (d *Directory) Advice(c session.Cause) (session.Advice, bool) {
+func (d *Directory) Advice(c diagnosis.Cause) (diagnosis.Advice, bool) {
 	a, ok := c.Advice()
-	if c == session.CauseBFrames && d.cfg.LacksFFmpeg() {
+	if c == diagnosis.CauseBFrames && d.cfg.LacksFFmpeg() {
 		a.Title += " The server has no ffmpeg to repair them."
 	}
-	if c != session.CauseNoICE {
+	if c != diagnosis.CauseNoICE {
 		return a, ok
 	}
 	if remedy := LoopbackRemedy(d.cfg.Table); remedy != "" {

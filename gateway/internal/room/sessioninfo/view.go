@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/node/access"
 	"github.com/sluicemedia/sluice/gateway/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/rtc/mux"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
@@ -93,7 +94,7 @@ func (d *Directory) describe(s session.Info, pub sfu.PublicationInfo) Session {
 		ID: s.ID, Room: s.Labels.Room, Publication: s.Labels.Publication, Role: s.Role, Preview: s.Labels.Preview,
 		Identity: s.Labels.Identity, Name: s.Labels.Name, Claimed: access.AdmissionOf(s.Labels).Participant().Claimed,
 		State: s.State, Cause: httpx.StringOrNil(string(s.Cause)), Since: httpx.Time(s.Since),
-		Protocol: cmp.Or(s.Labels.Protocol, "webrtc"), Transport: cmp.Or(s.Transport, session.TransportUDP), Node: d.cfg.NodeID,
+		Protocol: cmp.Or(s.Labels.Protocol, "webrtc"), Transport: cmp.Or(s.Transport, mux.TransportUDP), Node: d.cfg.NodeID,
 		Tracks: sentTracks(pub), Stats: statsOf(s, pub), Layer: d.cfg.WHEP.Layer(s.ID),
 	}
 	out.Stats.Freezes = d.cfg.Freezes(s.ID)
@@ -107,7 +108,10 @@ func (d *Directory) describe(s session.Info, pub sfu.PublicationInfo) Session {
 		out.Expires = new(httpx.Time(expires))
 	}
 	if a, ok := d.Advice(s.Cause); ok && s.Cause != "" {
-		out.Advice = &advice{Title: a.Title, Next: a.NextStep(s.Role), Type: "/problems/" + string(s.Cause)}
+		out.Advice = &advice{Title: a.Title, Next: a.ForViewer(), Type: "/problems/" + string(s.Cause)}
+		if s.Role == session.RolePublisher {
+			out.Advice.Next = a.ForPublisher()
+		}
 	}
 	return out
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/internal/node/access"
 	"github.com/sluicemedia/sluice/gateway/internal/node/events"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/recording"
 )
 
@@ -66,7 +66,7 @@ func (a *Attendance) OnLogEvent(e events.Event) {
 			return
 		}
 		// A session joins with its offer, and may never connect. It publishes from its first media on.
-		if joined := e.Type == events.SessionJoined; joined && takesPart(e.Room, false) || s.Cause == string(session.CauseKicked) {
+		if joined := e.Type == events.SessionJoined; joined && takesPart(e.Room, false) || s.Cause == string(diagnosis.CauseKicked) {
 			a.set(e.Room, s.Identity, s.Claimed, joined)
 		}
 	case events.PublicationStarted:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -81,7 +82,7 @@ func (n *fakeNode) offerAs(host byte, credential string) *viewer {
 	v.event = session.Event{
 		Type: session.Joined, Session: fmt.Sprintf("%p", v), Labels: session.Labels{Value: v},
 		Connected: func() bool { return v.connected }, Usage: func() session.Usage { return session.Usage{} },
-		Close: func(session.Cause) {
+		Close: func(diagnosis.Cause) {
 			v.closed = true
 			v.setFlow(0, false)
 			n.OnSession(session.Event{Type: session.Left, Session: v.event.Session, Labels: v.event.Labels})
@@ -149,7 +150,7 @@ func TestViewerCountsOnceInEveryState(t *testing.T) {
 		n.wantRoom(t, 4)
 		time.Sleep(maxSumAge)
 		n.wantRoom(t, 4)
-		n.offer(1).answer().event.Close(session.CauseNoICE)
+		n.offer(1).answer().event.Close(diagnosis.CauseNoICE)
 		n.wantRoom(t, 4)
 	})
 }
@@ -188,7 +189,7 @@ func TestUnusedReservationsGiveWay(t *testing.T) {
 						t.Errorf("session %d could still connect", i)
 					}
 				}
-				last.event.Close(session.CauseNoICE)
+				last.event.Close(diagnosis.CauseNoICE)
 				n.wantRoom(t, 1)
 			})
 		})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 )
@@ -173,7 +174,7 @@ func (l *Link) OnSession(e session.Event) {
 	case e.Type == session.Joined && r != nil:
 		r.session = new(e)
 		closeSession := e.Close // so that the closure does not keep all of e
-		c := newConsumer(r.holder, func() { closeSession(session.CauseOverloaded) })
+		c := newConsumer(r.holder, func() { closeSession(diagnosis.CauseOverloaded) })
 		c.key, l.viewers[e.Session] = e.Labels.Value, c
 		if r.state == promised {
 			ends = l.makeRoom(r)
@@ -187,7 +188,7 @@ func (l *Link) OnSession(e session.Event) {
 }
 
 // end closes the session of a reservation that has given way, so that it cannot connect later.
-func (r *reservation) end() { r.session.Close(session.CauseNoICE) }
+func (r *reservation) end() { r.session.Close(diagnosis.CauseNoICE) }
 
 func (l *Link) add(key any, r *reservation) {
 	l.reservations[key] = r

@@ -22,16 +22,16 @@ var interimCauses = map[string][]string{
 	"token-ends":   {"not-live"},
 }
 
-// diagnosis is the result of injecting a listed fault.
-type diagnosis struct {
+// finding is the result of injecting a listed fault.
+type finding struct {
 	listedFault
 	took  time.Duration // from the injection to the cause; 0 if it was never reported
 	other []string      // wrong causes reported earlier
 }
 
-func (v diagnosis) isCorrect() bool { return v.took > 0 && len(v.other) == 0 }
+func (v finding) isCorrect() bool { return v.took > 0 && len(v.other) == 0 }
 
-func (v diagnosis) String() string {
+func (v finding) String() string {
 	if v.took == 0 {
 		return fmt.Sprintf("%s: got the causes %q, want %s", v.id, v.other, v.cause)
 	}
@@ -39,8 +39,8 @@ func (v diagnosis) String() string {
 }
 
 // observe polls the probe until it reports the fault's cause or the time is up.
-func (f listedFault) observe(probe causeProbe) diagnosis {
-	v := diagnosis{listedFault: f}
+func (f listedFault) observe(probe causeProbe) finding {
+	v := finding{listedFault: f}
 	startTime := time.Now()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -91,10 +91,10 @@ func tcpFaults(t *testing.T) []listedFault {
 
 // diagnose injects the faults into the same nodes, each with its own clients, and observes them
 // at the same time.
-func diagnose(t *testing.T, faults []listedFault) []diagnosis {
+func diagnose(t *testing.T, faults []listedFault) []finding {
 	t.Helper()
 	b, inject := newFaultBed(t), injections()
-	results := make([]diagnosis, len(faults))
+	results := make([]finding, len(faults))
 	var watching sync.WaitGroup
 	t.Cleanup(watching.Wait)
 	for i, f := range faults {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/test/fixture"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/test/sim"
@@ -32,7 +33,7 @@ const maxDetectionDelay = 5 * time.Second
 type fault struct {
 	name string
 	role session.Role
-	want session.Cause
+	want diagnosis.Cause
 	// state is the expected state of the session.
 	state string
 	// inject causes the fault in the given room and returns the affected peer.
@@ -147,56 +148,56 @@ func keyless(t *testing.T, first bool) func(int) []byte {
 // they last.
 func ongoingFaults() []fault {
 	return []fault{
-		{"publisher never connects", publisherRole, session.CauseNoICE, "connecting", badPublisher(peerOptions{ignoreAnswer: true})},
-		{"publisher's checks are lost", publisherRole, session.CauseNoICE, "connecting", badPublisher(peerOptions{lose: loseSTUN})},
-		{"viewer's checks are lost", viewerRole, session.CauseNoICE, "connecting", badViewer(peerOptions{lose: loseSTUN})},
-		{"publisher's checks have another password", publisherRole, session.CauseICERefused, "connecting", badPublisher(peerOptions{answer: otherPassword})},
-		{"viewer's checks have another password", viewerRole, session.CauseICERefused, "connecting", badViewer(peerOptions{answer: otherPassword})},
-		{"publisher's DTLS is lost", publisherRole, session.CauseDTLSTimeout, "connecting", badPublisher(peerOptions{lose: loseDTLS})},
-		{"viewer's DTLS is lost", viewerRole, session.CauseDTLSTimeout, "connecting", badViewer(peerOptions{lose: loseDTLS})},
-		{"no RTP", publisherRole, session.CauseNoRTP, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"publisher never connects", publisherRole, diagnosis.CauseNoICE, "connecting", badPublisher(peerOptions{ignoreAnswer: true})},
+		{"publisher's checks are lost", publisherRole, diagnosis.CauseNoICE, "connecting", badPublisher(peerOptions{lose: loseSTUN})},
+		{"viewer's checks are lost", viewerRole, diagnosis.CauseNoICE, "connecting", badViewer(peerOptions{lose: loseSTUN})},
+		{"publisher's checks have another password", publisherRole, diagnosis.CauseICERefused, "connecting", badPublisher(peerOptions{answer: otherPassword})},
+		{"viewer's checks have another password", viewerRole, diagnosis.CauseICERefused, "connecting", badViewer(peerOptions{answer: otherPassword})},
+		{"publisher's DTLS is lost", publisherRole, diagnosis.CauseDTLSTimeout, "connecting", badPublisher(peerOptions{lose: loseDTLS})},
+		{"viewer's DTLS is lost", viewerRole, diagnosis.CauseDTLSTimeout, "connecting", badViewer(peerOptions{lose: loseDTLS})},
+		{"no RTP", publisherRole, diagnosis.CauseNoRTP, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return r.publisher(t, room, peerOptions{}).waitConnected(t)
 		}},
-		{"SRTP is lost", publisherRole, session.CauseNoRTP, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"SRTP is lost", publisherRole, diagnosis.CauseNoRTP, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			p := r.publisher(t, room, peerOptions{lose: loseMedia}).waitConnected(t)
 			p.startSending(t, t.Context(), loopClip(t, "gop300.h264"), opusFrame)
 			return p
 		}},
-		{"audio without video", publisherRole, session.CauseNoVideo, "live", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"audio without video", publisherRole, diagnosis.CauseNoVideo, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startPublisher(t.Context(), t, r, room, nil, opusFrame)
 		}},
-		{"the encoder hangs", publisherRole, session.CauseSilent, "silent", stalledPublisher(publisherRole)},
-		{"the encoder hangs, seen by a viewer", viewerRole, session.CauseSilent, "silent", stalledPublisher(viewerRole)},
-		{"unknown payload type", publisherRole, session.CauseUnknownPackets, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"the encoder hangs", publisherRole, diagnosis.CauseSilent, "silent", stalledPublisher(publisherRole)},
+		{"the encoder hangs, seen by a viewer", viewerRole, diagnosis.CauseSilent, "silent", stalledPublisher(viewerRole)},
+		{"unknown payload type", publisherRole, diagnosis.CauseUnknownPackets, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			o := peerOptions{codecs: []string{"H264"}, offer: renumber("102", "97"), answer: renumber("97", "102")}
 			p := r.publisher(t, room, o).waitConnected(t)
 			p.startSending(t, t.Context(), loopClip(t, "gop300.h264"), nil)
 			return p
 		}},
-		{"H264 with B-frames", publisherRole, session.CauseBFrames, "live", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"H264 with B-frames", publisherRole, diagnosis.CauseBFrames, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startPublisher(t.Context(), t, r, room, loopClip(t, "bframes.h264"), opusFrame)
 		}},
-		{"H264 with a pyramid of B-frames", publisherRole, session.CauseBFrames, "live", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"H264 with a pyramid of B-frames", publisherRole, diagnosis.CauseBFrames, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startPublisher(t.Context(), t, r, room, loopClip(t, "bpyramid.h264"), nil)
 		}},
-		{"H264 with B-frames, seen by a viewer", viewerRole, session.CauseBFrames, "live", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"H264 with B-frames, seen by a viewer", viewerRole, diagnosis.CauseBFrames, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startViewer(t, r, room, loopClip(t, "bframes.h264"))
 		}},
-		{"the viewer cannot decode the profile", viewerRole, session.CauseProfile, "live", viewUndecodable},
-		{"the viewer cannot decode the frames", viewerRole, session.CauseDecodeFailed, "live", viewDamaged},
-		{"no keyframe at all", publisherRole, session.CauseNoKeyframe, "live", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"the viewer cannot decode the profile", viewerRole, diagnosis.CauseProfile, "live", viewUndecodable},
+		{"the viewer cannot decode the frames", viewerRole, diagnosis.CauseDecodeFailed, "live", viewDamaged},
+		{"no keyframe at all", publisherRole, diagnosis.CauseNoKeyframe, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startPublisher(t.Context(), t, r, room, keyless(t, false), opusFrame)
 		}},
-		{"no publisher", viewerRole, session.CauseNotLive, "silent", badViewer(peerOptions{})},
-		{"the publisher leaves", viewerRole, session.CauseNotLive, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"no publisher", viewerRole, diagnosis.CauseNotLive, "silent", badViewer(peerOptions{})},
+		{"the publisher leaves", viewerRole, diagnosis.CauseNotLive, "silent", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			createWaitingRoom(t, r, room)
 			p := startPublisher(t.Context(), t, r, room, loopClip(t, "gop300.h264"), opusFrame)
@@ -204,7 +205,7 @@ func ongoingFaults() []fault {
 			r.deleteSession(t, p)
 			return v
 		}},
-		{"codec refused", viewerRole, session.CauseCodecRefused, "live", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"codec refused", viewerRole, diagnosis.CauseCodecRefused, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			createWaitingRoom(t, r, room)
 			v := r.viewer(t, room, peerOptions{codecs: []string{"VP8", "opus"}}).waitConnected(t)
@@ -243,25 +244,25 @@ func (r *loggedNode) deleteSession(t *testing.T, p *peer) {
 func fatalFaults() []fault {
 	foreign := []dtls.SRTPProtectionProfile{dtls.SRTP_AES128_CM_HMAC_SHA1_32}
 	return []fault{
-		{"publisher with another fingerprint", publisherRole, session.CauseFingerprint, "ended", badPublisher(peerOptions{offer: otherFingerprint})},
-		{"viewer with another fingerprint", viewerRole, session.CauseFingerprint, "ended", badViewer(peerOptions{offer: otherFingerprint})},
-		{"publisher without an SRTP profile in common", publisherRole, session.CauseNoProfile, "ended", badPublisher(peerOptions{profiles: foreign})},
-		{"viewer without an SRTP profile in common", viewerRole, session.CauseNoProfile, "ended", badViewer(peerOptions{profiles: foreign})},
-		{"closed by the publisher", publisherRole, session.CausePeerClosed, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"publisher with another fingerprint", publisherRole, diagnosis.CauseFingerprint, "ended", badPublisher(peerOptions{offer: otherFingerprint})},
+		{"viewer with another fingerprint", viewerRole, diagnosis.CauseFingerprint, "ended", badViewer(peerOptions{offer: otherFingerprint})},
+		{"publisher without an SRTP profile in common", publisherRole, diagnosis.CauseNoProfile, "ended", badPublisher(peerOptions{profiles: foreign})},
+		{"viewer without an SRTP profile in common", viewerRole, diagnosis.CauseNoProfile, "ended", badViewer(peerOptions{profiles: foreign})},
+		{"closed by the publisher", publisherRole, diagnosis.CausePeerClosed, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return closePeer(t, startPublisher(t.Context(), t, r, room, loopClip(t, "gop300.h264"), opusFrame))
 		}},
-		{"closed by the viewer", viewerRole, session.CausePeerClosed, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"closed by the viewer", viewerRole, diagnosis.CausePeerClosed, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return closePeer(t, startViewer(t, r, room, loopClip(t, "gop300.h264")))
 		}},
-		{"deleted", publisherRole, session.CauseDeleted, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"deleted", publisherRole, diagnosis.CauseDeleted, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			p := startPublisher(t.Context(), t, r, room, loopClip(t, "gop300.h264"), opusFrame)
 			r.deleteSession(t, p)
 			return p
 		}},
-		{"replaced", publisherRole, session.CauseReplaced, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"replaced", publisherRole, diagnosis.CauseReplaced, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			if _, err := r.Rooms().Create(room, sfu.Settings{Replace: true}); err != nil {
 				t.Fatal(err)
@@ -270,7 +271,7 @@ func fatalFaults() []fault {
 			startPublisher(t.Context(), t, r, room, loopClip(t, "gop300.h264"), opusFrame)
 			return p
 		}},
-		{"kicked", viewerRole, session.CauseKicked, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"kicked", viewerRole, diagnosis.CauseKicked, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			v := startViewer(t, r, room, loopClip(t, "gop300.h264"))
 			h, _ := r.status(t, v)
@@ -280,7 +281,7 @@ func fatalFaults() []fault {
 			}
 			return v
 		}},
-		{"the room is deleted", publisherRole, session.CauseRoomEnded, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
+		{"the room is deleted", publisherRole, diagnosis.CauseRoomEnded, "ended", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			createWaitingRoom(t, r, room)
 			p := startPublisher(t.Context(), t, r, room, loopClip(t, "gop300.h264"), opusFrame)
@@ -387,11 +388,11 @@ func TestFaultDrained(t *testing.T) {
 			t.Error("the log does not say that the session was drained")
 		}
 		for _, s := range r.Sessions().ListEnded() {
-			if s.Cause != session.CauseDrained {
+			if s.Cause != diagnosis.CauseDrained {
 				t.Errorf("got %s, want drained", s.Cause)
 			}
 		}
-		if n := r.Sessions().Stats().Ended[publisherRole][session.CauseDrained]; n != 1 {
+		if n := r.Sessions().Stats().Ended[publisherRole][diagnosis.CauseDrained]; n != 1 {
 			t.Errorf("%d sessions were drained, want 1", n)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/gateway/test/fixture"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
@@ -34,9 +34,9 @@ func TestCausesReference(t *testing.T) {
 	t.Parallel()
 	var page strings.Builder
 	page.WriteString(causesIntroduction)
-	for _, a := range session.Advices() {
-		remedy := plainText(a.NextStep(session.RolePublisher))
-		if forViewer := plainText(a.NextStep(session.RoleViewer)); forViewer != remedy {
+	for _, a := range diagnosis.Advices() {
+		remedy := plainText(a.ForPublisher())
+		if forViewer := plainText(a.ForViewer()); forViewer != remedy {
 			remedy = "**Publisher:** " + remedy + " **Viewer:** " + forViewer
 		}
 		fmt.Fprintf(&page, "| `%s` | %s | %s |\n", a.Cause, plainText(a.Title), remedy)

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/test/fixture"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // TestRoutesAreDocumented compares the router with openapi.yaml, both ways.
@@ -51,7 +51,7 @@ func TestCausesAreDocumented(t *testing.T) {
 			documented = append(documented, name)
 		}
 	}
-	for _, a := range session.Advices() {
+	for _, a := range diagnosis.Advices() {
 		known = append(known, string(a.Cause))
 	}
 	if !slices.Equal(documented, known) {
@@ -70,7 +70,7 @@ func TestProblemPages(t *testing.T) {
 			t.Errorf("%s: got %d %q", name, resp.StatusCode, body)
 		}
 	}
-	for _, a := range session.Advices() {
+	for _, a := range diagnosis.Advices() {
 		resp := n.Do(t, "GET", "/problems/"+string(a.Cause), nil, "")
 		for _, want := range []string{string(a.Cause), a.Publisher, a.Viewer} {
 			if !strings.Contains(html.UnescapeString(resp.Body), want) {

@@ -11,7 +11,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/whipclient"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/whep"
@@ -100,7 +100,7 @@ func (v *viewer) recordStep(s whep.Step) {
 }
 
 // count returns how many steps of a kind have occurred.
-func (v *viewer) count(what session.StayEvent) (n int) {
+func (v *viewer) count(what whipclient.StayEvent) (n int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, s := range v.steps {

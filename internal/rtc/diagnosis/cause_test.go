@@ -1,4 +1,4 @@
-package session_test
+package diagnosis_test
 
 import (
 	"go/ast"
@@ -9,18 +9,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 )
 
 // Every declared cause has exactly one advice, written in full sentences.
 func TestCausesAreExplained(t *testing.T) {
-	seen := map[session.Cause]bool{}
-	for _, a := range session.Advices() {
+	seen := map[diagnosis.Cause]bool{}
+	for _, a := range diagnosis.Advices() {
 		if seen[a.Cause] || !regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`).MatchString(string(a.Cause)) {
 			t.Errorf("%q: want a unique, lower-case name", a.Cause)
 		}
 		seen[a.Cause] = true
-		for _, text := range []string{a.Title, a.NextStep(session.RolePublisher), a.NextStep(session.RoleViewer)} {
+		for _, text := range []string{a.Title, a.ForPublisher(), a.ForViewer()} {
 			if !strings.HasSuffix(text, ".") {
 				t.Errorf("%s: %q is not a sentence", a.Cause, text)
 			}
@@ -34,13 +34,13 @@ func TestCausesAreExplained(t *testing.T) {
 			t.Errorf("%s has no advice", c)
 		}
 	}
-	if _, ok := session.Cause("").Advice(); ok {
+	if _, ok := diagnosis.Cause("").Advice(); ok {
 		t.Error("got advice for the empty cause")
 	}
 }
 
 // declaredCauses reads the constants of cause.go.
-func declaredCauses(t *testing.T) (causes []session.Cause) {
+func declaredCauses(t *testing.T) (causes []diagnosis.Cause) {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), "cause.go", nil, 0)
 	if err != nil {
@@ -55,7 +55,7 @@ func declaredCauses(t *testing.T) (causes []session.Cause) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		causes = append(causes, session.Cause(text))
+		causes = append(causes, diagnosis.Cause(text))
 		return false
 	})
 	if len(causes) < 20 {
@@ -66,16 +66,16 @@ func declaredCauses(t *testing.T) (causes []session.Cause) {
 
 func TestAdviceNamesTheRemedy(t *testing.T) {
 	for _, tt := range []struct {
-		cause session.Cause
-		role  session.Role
+		cause diagnosis.Cause
+		next  func(*diagnosis.Advice) string
 		want  string
 	}{
-		{session.CauseNoKeyframe, session.RolePublisher, "intra refresh and open GOP"},
-		{session.CauseHiddenFrames, session.RolePublisher, "low-delay"},
-		{session.CauseCodecRefused, session.RoleViewer, "OpenH264"},
+		{diagnosis.CauseNoKeyframe, (*diagnosis.Advice).ForPublisher, "intra refresh and open GOP"},
+		{diagnosis.CauseHiddenFrames, (*diagnosis.Advice).ForPublisher, "low-delay"},
+		{diagnosis.CauseCodecRefused, (*diagnosis.Advice).ForViewer, "OpenH264"},
 	} {
-		if a, _ := tt.cause.Advice(); !strings.Contains(a.NextStep(tt.role), tt.want) {
-			t.Errorf("%s: got %q, want it to mention %s", tt.cause, a.NextStep(tt.role), tt.want)
+		if a, _ := tt.cause.Advice(); !strings.Contains(tt.next(&a), tt.want) {
+			t.Errorf("%s: got %q, want it to mention %s", tt.cause, tt.next(&a), tt.want)
 		}
 	}
 }

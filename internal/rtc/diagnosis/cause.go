@@ -1,4 +1,7 @@
-package session
+// Package diagnosis lists the causes for which a session ends or does not work, with advice for each.
+package diagnosis
+
+import "cmp"
 
 // Cause identifies why a session ended, or what is currently wrong with it. The set of
 // causes is closed. A problem type that refuses a POST for the same reason has the same
@@ -79,13 +82,11 @@ type Advice struct {
 	Silent    bool   // no media flows, so a connected session is shown as silent rather than live
 }
 
-// NextStep returns the advice for role r, or that for the other role if r has none.
-func (a *Advice) NextStep(r Role) string {
-	if r == RolePublisher && a.Publisher != "" || a.Viewer == "" {
-		return a.Publisher
-	}
-	return a.Viewer
-}
+// ForPublisher returns the publisher's next step, or the viewer's if there is none.
+func (a *Advice) ForPublisher() string { return cmp.Or(a.Publisher, a.Viewer) }
+
+// ForViewer returns the viewer's next step, or the publisher's if there is none.
+func (a *Advice) ForViewer() string { return cmp.Or(a.Viewer, a.Publisher) }
 
 // Texts that several entries of advice share.
 const (
@@ -309,8 +310,8 @@ func (c Cause) Advice() (Advice, bool) {
 	return Advice{}, false
 }
 
-// silent reports whether no media flows in a session with this cause.
-func (c Cause) silent() bool {
+// IsSilent reports whether no media flows in a session with this cause.
+func (c Cause) IsSilent() bool {
 	a, _ := c.Advice()
 	return a.Silent
 }
