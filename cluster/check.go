@@ -59,6 +59,9 @@ func (s *logStore) check(voter string, snapshot *raft.SnapshotMeta, multiNode bo
 			if entry.Term < term || entry.Type > raft.LogConfiguration {
 				return fmt.Errorf("%w: log entry %d has an invalid term or type", ErrDamaged, index)
 			}
+			if needs := gatedVersion(&entry); needs > commandVersion {
+				return fmt.Errorf("%w: log entry %d has version %d, this version knows %d", ErrDamaged, index, needs, commandVersion)
+			}
 			if entry.Type == raft.LogConfiguration {
 				if servers, err = decodeConfiguration(entry); err != nil {
 					return err

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 )
 
@@ -32,17 +33,20 @@ func TestForwardedWriteCorrectsTheClock(t *testing.T) {
 	})
 }
 
-// A correction needs a newer schema, which would prevent a rollback.
 func TestLateFollowerDoesNotCorrectTheClock(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		leader, others := leaderOf(t, startCluster(t, 3))
 		time.Sleep(time.Second) // all nodes have applied the log
 		putClockAhead(t, others[0].Node)
 		createRooms(t, others[0].Node, 0, 1)
-		leader.read(func(tx *bbolt.Tx) {
-			if got := getUint(tx, schemaKey); got != baseSchema {
-				t.Errorf("got the schema %d, want %d", got, baseSchema)
+		for index := range leader.raft.LastIndex() {
+			var l raft.Log
+			if err := leader.store.GetLog(index+1, &l); err != nil {
+				t.Fatal(err)
 			}
-		})
+			if c, _ := decodeCommand(l.Data); c.kind == resetClock {
+				t.Errorf("entry %d resets the clock", l.Index)
+			}
+		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 )
 
 // kind identifies a command. The values are stored in logs on disk and must never be
@@ -27,8 +28,7 @@ const (
 	removeNode
 	putEntry
 	deleteEntry
-	// Room writes that use newer fields have their own kinds, so that an
-	// older node refuses them instead of dropping the fields.
+	// Up to version 5, a write that used newer fields had its own kind. Logs still hold them all.
 	createRoomV2
 	updateRoomV2
 	putItem
@@ -65,9 +65,11 @@ func (k kind) operation() kind {
 	}
 }
 
-// commandFormat is the first byte of every command. It identifies the layout of the
-// remaining bytes.
-const commandFormat = 1
+// The first byte of every command identifies the layout of the remaining bytes.
+const (
+	commandFormat = 1
+	statedFormat  = 2 // the version that the command needs, and then the bytes of commandFormat
+)
 
 const (
 	maxCommand   = 256 << 10 // bytes per command; half of raft's suggested maximum
@@ -87,6 +89,7 @@ type Request struct {
 // The body is JSON, or packedFormat followed by packed fields; JSON never starts with
 // that byte.
 type command struct {
+	stated  byte // the version in statedFormat, or 0
 	kind    kind
 	request Request
 	body    []byte
@@ -95,8 +98,12 @@ type command struct {
 var errCommand = errors.New("cluster: unsupported command encoding")
 
 func (c *command) encode() []byte {
-	b := make([]byte, 0, 2+binary.MaxVarintLen64+len(c.request.ID)+len(c.request.Digest)+len(c.body))
-	b = append(b, commandFormat, byte(c.kind))
+	b := make([]byte, 0, 3+binary.MaxVarintLen64+len(c.request.ID)+len(c.request.Digest)+len(c.body))
+	if c.stated == 0 {
+		b = append(b, commandFormat, byte(c.kind))
+	} else {
+		b = append(b, statedFormat, c.stated, byte(c.kind))
+	}
 	b = binary.AppendUvarint(b, uint64(len(c.request.ID)))
 	if c.request.ID != "" {
 		b = append(b, c.request.ID...)
@@ -108,10 +115,16 @@ func (c *command) encode() []byte {
 // decodeCommand parses a command. It is safe on arbitrary input, because a newer
 // version may have written the log.
 func decodeCommand(b []byte) (command, error) {
-	if len(b) < 3 || b[0] != commandFormat {
+	var c command
+	switch {
+	case len(b) >= 3 && b[0] == commandFormat:
+	case len(b) >= 4 && b[0] == statedFormat && b[1] >= statedVersion:
+		c.stated = b[1]
+		b = b[1:]
+	default:
 		return command{}, errCommand
 	}
-	c := command{kind: kind(b[1])}
+	c.kind = kind(b[1])
 	n, size := binary.Uvarint(b[2:])
 	if size <= 0 || n > maxRequestID {
 		return command{}, errCommand
@@ -139,6 +152,7 @@ func newCommand(k kind, r Request, body any) ([]byte, error) {
 	if p, ok := body.(packed); ok {
 		c.body = p.pack([]byte{packedFormat})
 	} else {
+		c.stated = byte(neededVersion(reflect.ValueOf(body)))
 		var err error
 		c.body, err = json.Marshal(body)
 		if err != nil {

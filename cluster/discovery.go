@@ -100,11 +100,7 @@ func (d *discovery) greetAll(ctx context.Context, logged map[string]bool) discov
 	for i, address := range candidateAddresses {
 		running.Go(func() {
 			sentAt := time.Now()
-			local := d.greeting()
-			if local.Waiting {
-				local.Cluster = "" // or an older node would record the address
-			}
-			g, err := d.layer.exchange(ctx, address, "", local)
+			g, err := d.layer.exchange(ctx, address, "", d.greeting())
 			switch {
 			case err != nil && ctx.Err() != nil: // says nothing about the address
 			case err != nil:
@@ -168,6 +164,9 @@ func (d *discovery) checkCompatible(g greeting, skew time.Duration, logged map[s
 		reason = "it runs on a copy of the same data: " + copyAdvice
 	case g.Node == d.view.name:
 		reason = "it has the same name: rename one of them with --node"
+	case g.isTooOld():
+		reason = "it is too old for this cluster: " + upgradeAdvice
+		d.view.addressBook.add(g) // so that nothing is exchanged with it
 	case local != "" && g.Cluster == "": // it may have the name of a member
 		return ""
 	default:

@@ -96,7 +96,7 @@ func (n *Node) checkHistory(ctx context.Context) error {
 	if err == nil {
 		err = n.history.confirm()
 	}
-	if err != nil { // an older leader has no such endpoint
+	if err != nil {
 		n.log.Debug("the log will be compared with the leader's later", "err", err)
 	}
 	return nil

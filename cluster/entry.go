@@ -15,11 +15,7 @@ const (
 	maxEntryKey   = 1024
 	maxEntryValue = 128 << 10 // fits maxCommand in base64
 
-	// shareTable has the notices of shared recordings. Its first entry excludes the nodes before
-	// version 4, which would drop the participants of a recording that moves to them.
-	shareTable = "recording-shares"
-	// linkTable has the links to recordings. Its first entry excludes the nodes before version 5,
-	// which would accept the signed URLs of a revoked link.
+	// linkTable has the links to recordings.
 	linkTable = "recording-links"
 )
 
@@ -44,14 +40,7 @@ func (n *Node) PutEntry(ctx context.Context, req Request, e Entry) (Entry, error
 	if ItemKind(e.Table).Limit() > 0 {
 		return Entry{}, fmt.Errorf("%w: table %s is written by PutItem", ErrInvalid, e.Table)
 	}
-	k := putEntry
-	switch e.Table {
-	case shareTable:
-		k = putEntryV4
-	case linkTable:
-		k = putEntryV5
-	}
-	res, err := n.write(ctx, k, req, e)
+	res, err := n.write(ctx, putEntryV5, req, e)
 	if res.Entry == nil {
 		return Entry{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -162,6 +163,7 @@ func TestNoFeedFromFailedDisk(t *testing.T) {
 				ctx, cancel = context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				r := httptest.NewRequestWithContext(ctx, http.MethodGet, feedPath, nil)
+				r.Header.Set(versionHeader, strconv.Itoa(commandVersion))
 				if err := s.feed.stream(httptest.NewRecorder(), r, 0); err == nil {
 					t.Error("feed returned nil, want an error")
 				}

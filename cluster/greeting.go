@@ -20,14 +20,14 @@ type greeting struct {
 	Cluster string // ID of the sender's cluster; empty if it has none yet
 	Time    time.Time
 	Version int
-	Process string `json:",omitempty"` // random for each start; older nodes send none
+	Process string `json:",omitempty"` // random for each start
 	Waiting bool   `json:",omitempty"` // another process may hold Node or Voter, so Address must not be used for them
 
 	Leader nodeAddress // zero if unknown
 	Term   uint64
 	Votes  bool // the sender is a voter with a healthy disk
 
-	// Older nodes send none of these; see historygate.go.
+	// See historygate.go.
 	Requires     entryDigest   `json:",omitzero"`  // in a response: the command that the sender's leader must have
 	Tail         []entryDigest `json:",omitempty"` // in a response: the entries after it; see logStore.tail
 	LacksHistory bool          `json:",omitempty"` // in a request: the sender leads, and has another history
@@ -37,6 +37,10 @@ type greeting struct {
 	Granted bool   `json:",omitempty"` // in a response: the promise was given
 	Round   uint64 `json:",omitempty"` // the round in which the sender is collecting promises, or 0
 }
+
+// isTooOld reports whether the sender cannot share a cluster with this node. A node that is
+// known only from another's greeting has no version.
+func (g greeting) isTooOld() bool { return g.Version != 0 && g.Version < oldestPeerVersion }
 
 // nodeAddress identifies a voter and its address.
 type nodeAddress struct {
@@ -106,7 +110,7 @@ func (b *addressBook) add(g greeting) {
 	}
 	if !g.Waiting {
 		b.known[g.Voter] = g
-	} else if b.known[g.Voter].Process == g.Process {
+	} else if known := b.known[g.Voter]; known.Process == g.Process || known.isTooOld() {
 		delete(b.known, g.Voter)
 	}
 	if l := g.Leader; l.Voter != "" {

@@ -56,7 +56,7 @@ func (n *Node) reply(w http.ResponseWriter, out any, err error) {
 	switch {
 	case errors.Is(err, errNotLeader):
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
-	case errors.Is(err, errTaken): // an older node retries an HTTP error, but not a refused command
+	case errors.Is(err, errTaken): // a node retries an HTTP error, but not a refused command
 		http.Error(w, err.Error(), http.StatusConflict)
 	case errors.Is(err, errNoSpace):
 		http.Error(w, err.Error(), http.StatusInsufficientStorage)

@@ -27,9 +27,9 @@ type heartbeat struct {
 	Region      string `json:",omitempty"`
 	Logged      uint64 // last index in the sender's log
 	Applied     uint64 // last index that the sender has applied
-	Version     uint64 `json:",omitempty"` // of the sender's loadTable; older nodes send none
+	Version     uint64 `json:",omitempty"` // of the sender's loadTable
 
-	Space *spaceReport `json:",omitempty"` // nil if the sender has ample space, or is older
+	Space *spaceReport `json:",omitempty"` // nil if the sender has ample space
 }
 
 // heartbeatResponse is the leader's response to a heartbeat.
@@ -47,17 +47,9 @@ type heartbeatResponse struct {
 // heartbeatRecord holds a node's last heartbeat and its arrival time.
 type heartbeatRecord struct {
 	heartbeat
-	at          time.Time
-	loadsSentAt time.Time // when the node was last sent loads
-	graceEnd    time.Time // the node does not time out before; zero after its first heartbeat
+	at       time.Time
+	graceEnd time.Time // the node does not time out before; zero after its first heartbeat
 }
-
-const (
-	// Older nodes need all loads in a response. In a cluster above smallClusterSize,
-	// they get them only once per loadReportInterval.
-	smallClusterSize   = 64
-	loadReportInterval = time.Second
-)
 
 // heartbeatTracker tracks the liveness and load of other nodes. The leader fills it
 // from heartbeats, and the other nodes from the leader's responses.
@@ -95,7 +87,7 @@ func (t *heartbeatTracker) record(hb heartbeat) {
 	if t.heartbeats == nil {
 		t.heartbeats = map[string]heartbeatRecord{}
 	}
-	t.heartbeats[hb.Node] = heartbeatRecord{heartbeat: hb, at: time.Now(), loadsSentAt: t.heartbeats[hb.Node].loadsSentAt}
+	t.heartbeats[hb.Node] = heartbeatRecord{heartbeat: hb, at: time.Now()}
 }
 
 // respond records another node's heartbeat and returns the response to it.
@@ -103,12 +95,6 @@ func (t *heartbeatTracker) respond(hb heartbeat) heartbeatResponse {
 	t.record(hb)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h := t.heartbeats[hb.Node]
-	if hb.Version == 0 && len(t.current.Loads) > smallClusterSize && time.Since(h.loadsSentAt) < loadReportInterval {
-		return heartbeatResponse{}
-	}
-	h.loadsSentAt = time.Now()
-	t.heartbeats[hb.Node] = h
 	return t.current.since(hb.Version)
 }
 

@@ -36,7 +36,7 @@ func (s *logStore) contradicts(entry entryDigest) bool {
 type historyRequest struct {
 	Cluster string
 	Entries []entryDigest
-	Tail    []entryDigest `json:",omitempty"` // see logStore.tail; older leaders ignore it
+	Tail    []entryDigest `json:",omitempty"` // see logStore.tail
 }
 
 // lastApplied returns the last command that this node has applied. One that came within a

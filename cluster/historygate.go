@@ -52,7 +52,7 @@ func (n *Node) newHistoryGate(required entryDigest, tail []entryDigest) func() e
 	}
 }
 
-// requiresParam carries a follower's requiredHistory in its request for a feed. Older nodes ignore it.
+// requiresParam carries a follower's requiredHistory in its request for a feed.
 const requiresParam = "requires"
 
 func (e entryDigest) query() string {

@@ -39,24 +39,17 @@ type Item struct {
 	Name     string // 1 to 256 bytes of UTF-8
 	Value    []byte `json:",omitempty"` // at most 128 KiB
 	Revision uint64 `json:",omitempty"` // as in Entry
-	// Version is the registry version that a node needs to understand Value: 4, or 0 for 3. Only
-	// PutItem reads it.
-	Version int `json:"-"`
 }
 
 // PutItem creates or replaces an item and returns it with its new revision. It returns
-// ErrNotFound if the room does not exist, ErrLimit if a new item exceeds the limit of its
-// kind, and ErrUpgrade until every member knows item.Version. If item.Revision is not zero
+// ErrNotFound if the room does not exist, and ErrLimit if a new item exceeds the limit of its
+// kind. If item.Revision is not zero
 // and is not the stored revision, it returns ErrConflict and the stored item, if any.
 func (n *Node) PutItem(ctx context.Context, req Request, item Item) (Item, error) {
 	if err := item.validate(); err != nil {
 		return Item{}, err
 	}
-	k := putItem
-	if item.Version == creatorVersion {
-		k = putItemV4
-	}
-	res, err := n.write(ctx, k, req, item)
+	res, err := n.write(ctx, putItemV4, req, item)
 	if res.Entry == nil {
 		return Item{}, err
 	}
@@ -112,8 +105,6 @@ func (i Item) validate() error {
 	switch {
 	case i.Kind.Limit() == 0:
 		return fmt.Errorf("%w: unknown kind of item %q", ErrInvalid, i.Kind)
-	case i.Version > creatorVersion:
-		return fmt.Errorf("%w: unknown version %d of an item", ErrInvalid, i.Version)
 	case !isValidKey(i.Room) || !isValidKey(i.Name) || strings.ContainsRune(i.Room+i.Name, 0):
 		return fmt.Errorf("%w: the room and the name of an item must be 1 to %d bytes without NUL", ErrInvalid, maxName)
 	}

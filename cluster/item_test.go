@@ -6,19 +6,13 @@ import (
 	"io"
 	"reflect"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
-
-func asVersion2(c *Config) { c.version = 2 }
 
 func mustPutItem(t *testing.T, n *Node, room, name string) Item {
 	t.Helper()
@@ -108,99 +102,6 @@ func testItemLimit(t *testing.T) {
 	}
 	mustPutItem(t, leader.Node, "room-000", items[0].Name)
 	mustPutItem(t, leader.Node, "room-001", "x")
-}
-
-func TestItemUpgradeGate(t *testing.T) { simulate(t, testItemUpgradeGate) }
-
-func testItemUpgradeGate(t *testing.T) {
-	nodes := startCluster(t, 3)
-	leader, others := leaderOf(t, nodes)
-	old := others[0]
-	old.stop(t)
-	old.start(t, asVersion2)
-	old.awaitReady(t)
-	createRooms(t, old.Node, 0, 1)
-	for _, s := range []*testNode{leader, others[1]} {
-		mustPut(t, s.Node, Entry{Table: "t", Key: "k"})
-		_, put := s.PutItem(t.Context(), Request{}, Item{Kind: SourceItem, Room: "room-000", Name: "x"})
-		_, create := s.CreateRoom(t.Context(), Request{}, Room{Name: "a", RTSP: true, HLS: true})
-		_, update := s.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000", RTSP: true}, 0)
-		_, latency := s.CreateRoom(t.Context(), Request{}, Room{Name: "b", Latency: "smooth"})
-		for i, err := range []error{put, create, update, latency} {
-			if !errors.Is(err, ErrUpgrade) || !strings.HasSuffix(err.Error(), " "+old.name) {
-				t.Errorf("%s, write %d: got %v, want ErrUpgrade naming %s", s.name, i, err, old.name)
-			}
-		}
-		if !s.Upgraded() || s.minPeerVersion() != 2 {
-			t.Errorf("%s does not work as version 2", s.name)
-		}
-	}
-	old.stop(t)
-	old.start(t)
-	testwait.Eventually(t, "upgraded", func() bool { return len(outdated(leader.Members(), itemVersion)) == 0 })
-	old.stop(t)
-	mustPutItem(t, leader.Node, "room-000", "x")
-
-	old.start(t, joining(nodes, 3), asVersion2)
-	time.Sleep(5 * time.Second)
-	_, err := old.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000"}, 0)
-	if items := old.Items(SourceItem, ""); !errors.Is(err, ErrUpgrade) || len(items) > 0 {
-		t.Errorf("after a downgrade: got %v and %+v, want ErrUpgrade and no items", err, items)
-	}
-}
-
-func TestVersion4UpgradeGate(t *testing.T) { simulate(t, testVersion4UpgradeGate) }
-
-func testVersion4UpgradeGate(t *testing.T) {
-	nodes := startCluster(t, 3)
-	leader, others := leaderOf(t, nodes)
-	old := others[0]
-	old.stop(t)
-	old.start(t, func(c *Config) { c.version = 3 })
-	old.awaitReady(t)
-	createRooms(t, old.Node, 0, 1)
-	wantWrites := func(want error, version int) {
-		t.Helper()
-		mix := &Mix{Name: "mix", Holder: "ann"}
-		_, put := leader.PutItem(t.Context(), Request{}, Item{Kind: SourceItem, Room: "room-000", Name: "x", Version: 4})
-		_, create := leader.CreateRoom(t.Context(), Request{}, Room{Name: "a", Mix: mix})
-		_, update := leader.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000", Mix: mix}, 0)
-		_, share := leader.PutEntry(t.Context(), Request{}, Entry{Table: shareTable, Key: "x"})
-		for i, err := range []error{put, create, update, share} {
-			if !errors.Is(err, want) {
-				t.Errorf("write %d: got %v, want %v", i, err, want)
-			}
-		}
-		mustPutItem(t, leader.Node, "room-000", "y")
-		if got := leader.minPeerVersion(); got != version {
-			t.Errorf("got data of version %d, want %d", got, version)
-		}
-	}
-	wantWrites(ErrUpgrade, 3)
-	old.stop(t)
-	old.start(t)
-	testwait.Eventually(t, "upgraded", func() bool { return len(outdated(leader.Members(), creatorVersion)) == 0 })
-	wantWrites(nil, 4)
-}
-
-func TestLinkUpgradeGate(t *testing.T) { simulate(t, testLinkUpgradeGate) }
-
-func testLinkUpgradeGate(t *testing.T) {
-	leader, others := leaderOf(t, startCluster(t, 3))
-	old, link := others[0], Entry{Table: linkTable, Key: "x"}
-	old.stop(t)
-	old.start(t, func(c *Config) { c.version = 4 })
-	old.awaitReady(t)
-	if _, err := leader.PutEntry(t.Context(), Request{}, link); !errors.Is(err, ErrUpgrade) {
-		t.Errorf("got %v, want ErrUpgrade", err)
-	}
-	old.stop(t)
-	old.start(t)
-	testwait.Eventually(t, "upgraded", func() bool { return len(outdated(leader.Members(), changeVersion)) == 0 })
-	mustPut(t, leader.Node, link)
-	if got := leader.minPeerVersion(); got != changeVersion {
-		t.Errorf("got data of version %d, want %d", got, changeVersion)
-	}
 }
 
 // The log order decides a race between an old node's join and the first item.

@@ -334,7 +334,7 @@ const entryHeader = 4 + 8 + 1 + 8 + 4
 func encodeEntry(l *raft.Log) []byte {
 	b := make([]byte, 4, entryHeader+len(l.Extensions)+len(l.Data))
 	b = binary.BigEndian.AppendUint64(b, l.Term)
-	b = append(b, byte(l.Type)|versions[gatedVersion(l)].logFlag)
+	b = append(b, byte(l.Type)|logFlag(gatedVersion(l)))
 	var at int64
 	if !l.AppendedAt.IsZero() {
 		at = l.AppendedAt.UnixNano()
@@ -363,7 +363,7 @@ func decodeEntry(index uint64, v []byte) (raft.Log, error) {
 		return raft.Log{}, fmt.Errorf("%w: log entry %d", ErrDamaged, index)
 	}
 	l := raft.Log{
-		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ logFlags()),
+		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ logFlags),
 		Data: append([]byte{}, rest[extensions:]...), // bbolt's slices are valid only during the transaction
 	}
 	if extensions > 0 {

@@ -129,28 +129,6 @@ func testFarBehind(t *testing.T) {
 	}
 }
 
-func TestOlderVersion(t *testing.T) { simulate(t, testOlderVersion) }
-
-func testOlderVersion(t *testing.T) {
-	nodes := startCluster(t, 3)
-	leader, others := leaderOf(t, nodes)
-	if _, err := leader.write(t.Context(), joinNode, Request{}, Member{Node: "old", Voter: "old", URL: "x"}); err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range []*testNode{leader, others[0]} {
-		if err := s.Remove(t.Context(), "unknown", true); !errors.Is(err, ErrUnknownCommand) {
-			t.Errorf("%s: got %v, want ErrUnknownCommand while a member is older", s.name, err)
-		}
-		if _, err := s.CreateRoom(t.Context(), Request{}, Room{Name: s.name}); err != nil {
-			t.Errorf("%s: a command of every version: %v", s.name, err)
-		}
-	}
-	testwait.Eventually(t, "the old member to be marked dead", func() bool { m, _ := leader.machine.member("old"); return m.State == Dead })
-	if err := others[0].Remove(t.Context(), "old", false); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestVotersFor(t *testing.T) {
 	for nodes, want := range []int{1, 1, 1, 3, 3, 5, 5, 5} {
 		if got := votersFor(nodes); got != want {

@@ -131,10 +131,8 @@ func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string
 	return c, nil
 }
 
-// acceptsRaftFrom reports whether a node may open a raft connection. Version 1
-// nodes do not verify the voter ID, so a node with an empty log refuses them until
-// a leader has registered it.
+// acceptsRaftFrom reports whether a node may open a raft connection.
 func (n *Node) acceptsRaftFrom(node string) bool {
 	peer, _ := n.view.addressBook.node(node)
-	return peer.Version >= tableVersion || n.self.Load() != nil || n.raft.LastIndex() > 0
+	return !peer.isTooOld()
 }

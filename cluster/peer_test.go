@@ -45,17 +45,23 @@ func testWipedVoterHasNoVote(t *testing.T) {
 	}
 }
 
-func TestEmptyNodeRefusesOldDialers(t *testing.T) { simulate(t, testEmptyNodeRefusesOldDialers) }
+func TestNothingIsExchangedWithAnOldNode(t *testing.T) {
+	simulate(t, testNothingIsExchangedWithAnOldNode)
+}
 
-func testEmptyNodeRefusesOldDialers(t *testing.T) {
+func testNothingIsExchangedWithAnOldNode(t *testing.T) {
 	s := newTestNode(t, 1)
 	s.start(t, joining([]*testNode{s}, 3))
-	s.view.addressBook.add(greeting{Node: "old", Voter: "a", Version: 1, Time: time.Now()})
-	s.view.addressBook.add(greeting{Node: "new", Voter: "b", Version: 2, Time: time.Now()})
-	for node, want := range map[string]bool{"old": false, "unknown": false, "new": true} {
-		if got := s.acceptsRaftFrom(node); got != want {
-			t.Errorf("%s: got %t, want %t", node, got, want)
+	s.view.addressBook.add(greeting{Node: "old", Voter: "a", Version: oldestPeerVersion - 1, Time: time.Now()})
+	s.view.addressBook.add(greeting{Node: "new", Voter: "b", Version: oldestPeerVersion, Time: time.Now()})
+	for node, want := range map[string]bool{"old": false, "new": true} {
+		if _, err := s.view.addressOf(node); s.acceptsRaftFrom(node) != want || (err == nil) != want {
+			t.Errorf("%s: accepted %t, and dialed with %v, want %t", node, s.acceptsRaftFrom(node), err, want)
 		}
+	}
+	s.view.addressBook.add(greeting{Node: "old", Voter: "a", Version: commandVersion, Process: "next", Waiting: true})
+	if !s.acceptsRaftFrom("old") {
+		t.Error("the node is still refused after its upgrade")
 	}
 }
 

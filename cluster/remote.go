@@ -20,12 +20,11 @@ type Load struct {
 	Viewers int
 	Rooms   int
 	Full    bool // the node accepts no more sessions
-	// Media lists the addresses at which the node receives media. A leader of an older
-	// version does not relay it.
+	// Media lists the addresses at which the node receives media.
 	Media []netip.AddrPort `json:",omitempty"`
 	// TranscodeCores is the CPU that is free for transcoding jobs, and TranscodeSpeed the
-	// pixels per second that it could encode. Both are 0 if the node takes no job, or the
-	// leader is of an older version. The speed is also 0 before the node's first job.
+	// pixels per second that it could encode. Both are 0 if the node takes no job.
+	// The speed is also 0 before the node's first job.
 	TranscodeCores float64 `json:",omitempty"`
 	TranscodeSpeed float64 `json:",omitempty"`
 }

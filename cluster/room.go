@@ -3,7 +3,7 @@ package cluster
 import "time"
 
 // Room holds the persistent settings of a room. Its live state is on the node that
-// serves it.
+// serves it. A new field has the tag since:"N"; see neededVersion.
 type Room struct {
 	Name     string
 	Created  time.Time // set by CreateRoom, in UTC; unique among rooms
@@ -20,7 +20,6 @@ type Room struct {
 	PasswordHash    string   // argon2id in PHC format; empty if there is no password
 	Members         []string // identities that need no password; sorted and unique
 
-	// Setting any of these fails with ErrUpgrade until Node.Upgraded.
 	Public      bool     `json:",omitempty"` // viewers need no token
 	Guests      []string `json:",omitzero"`  // grants of guests; nil: the default, empty: none
 	MemberProof string   `json:",omitempty"` // how members prove their identity; "": the node's default
@@ -35,15 +34,13 @@ type Room struct {
 	WaitingRoom bool `json:",omitempty"` // a moderator admits each participant
 	E2EE        bool `json:",omitempty"` // clients encrypt the media end to end
 
-	// Setting any of these fails with ErrUpgrade until every member knows version 3.
 	RTSP   bool   `json:",omitempty"` // the room is served by RTSP
 	Title  string `json:",omitempty"` // shown to viewers
 	Poster string `json:",omitempty"` // the URL of an image
 	Listed bool   `json:",omitempty"` // the room is in the list of streams while it is public
 
-	Latency string `json:",omitempty"` // of viewers: "lowest", "smooth", or "" for automatic; also version 3
+	Latency string `json:",omitempty"` // of viewers: "lowest", "smooth", or "" for automatic
 
-	// Setting any of these fails with ErrUpgrade until every member knows version 4.
 	DVR             *DVR   `json:",omitempty"` // nil if the room's past is not stored
 	ReconnectWindow int    `json:",omitempty"` // seconds that outputs wait for a publisher; 0 selects the default
 	Captions        string `json:",omitempty"` // the language of the captions in the video; empty if it has none
@@ -64,8 +61,7 @@ type Mix struct {
 	Sources []string `json:",omitempty"` // in the order of the layout; none selects all live ones
 	Height  int      // in pixels; the aspect ratio is 16:9
 
-	// Holder names the caller that the mix counts for. Setting it fails with ErrUpgrade until every
-	// member knows version 4.
+	// Holder names the caller that the mix counts for.
 	Holder string `json:",omitempty"`
 }
 

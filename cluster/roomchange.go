@@ -4,8 +4,8 @@ import "context"
 
 // ChangeRoom changes a room and puts entries, in one atomic write. It creates after if before has
 // revision 0, deletes before if after is nil, and otherwise replaces before with after. The errors
-// are those of CreateRoom, DeleteRoom and UpdateRoom for the revision of before, and ErrUpgrade
-// until every member knows version 5. The entries must have no Room or Revision, and be no items.
+// are those of CreateRoom, DeleteRoom and UpdateRoom for the revision of before.
+// The entries must have no Room or Revision, and be no items.
 func (n *Node) ChangeRoom(ctx context.Context, req Request, before Room, after *Room, entries []Entry) (Room, error) {
 	body := roomChangeBody{roomBody{Room{Name: before.Name}, before.Revision}, entries}
 	k := deleteRoomV5

@@ -3,18 +3,12 @@ package cluster
 import (
 	"errors"
 	"testing"
-
-	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestChangeRoom(t *testing.T) { simulate(t, testChangeRoom) }
 
 func testChangeRoom(t *testing.T) {
 	leader, others := leaderOf(t, startCluster(t, 3))
-	old := others[0]
-	old.stop(t)
-	old.start(t, func(c *Config) { c.version = creatorVersion })
-	old.awaitReady(t)
 	change := func(want error, before Room, after *Room, e Entry) Room {
 		t.Helper()
 		stored, err := others[1].ChangeRoom(t.Context(), Request{}, before, after, []Entry{e})
@@ -25,11 +19,6 @@ func testChangeRoom(t *testing.T) {
 	}
 	named := func(key string) Entry { return Entry{Table: "t", Key: key} }
 	room := Room{Name: "a"}
-	change(ErrUpgrade, room, &room, named("too early"))
-	old.stop(t)
-	old.start(t)
-	testwait.Eventually(t, "upgraded", func() bool { return len(outdated(leader.Members(), changeVersion)) == 0 })
-
 	created := change(nil, room, &room, named("create"))
 	change(ErrExists, room, &room, named("create again"))
 	updated := change(nil, created, &Room{Name: "a", Locked: true}, named("update"))

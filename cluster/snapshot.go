@@ -135,8 +135,8 @@ func checkState(db *bbolt.DB) error {
 				return fmt.Errorf("%w: the snapshot has no bucket %s", ErrDamaged, name)
 			}
 		}
-		if v := getUint(tx, schemaKey); v < oldSchema || v > newestSchema() {
-			return fmt.Errorf("the snapshot has schema %d, this version knows %d", v, newestSchema())
+		if v := getUint(tx, schemaKey); v < oldSchema || v > schemaOf(commandVersion) {
+			return fmt.Errorf("the snapshot has schema %d, this version knows %d", v, schemaOf(commandVersion))
 		}
 		return nil
 	})

@@ -106,7 +106,7 @@ func TestBadSnapshotChangesNothing(t *testing.T) {
 	good, want := persist(t, m), dump(t, m)
 	path := m.current.db.Path()
 	newer := newMachine(t, nil)
-	err := newer.current.db.Update(func(tx *bbolt.Tx) error { return putUint(tx, schemaKey, newestSchema()+1) })
+	err := newer.current.db.Update(func(tx *bbolt.Tx) error { return putUint(tx, schemaKey, schemaOf(commandVersion)+1) })
 	if err != nil {
 		t.Fatal(err)
 	}

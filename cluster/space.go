@@ -38,12 +38,12 @@ func chargeOf(ctx context.Context) spaceCharge {
 	return c
 }
 
-// query encodes c for a forwarded write. Older leaders ignore it.
+// query encodes c for a forwarded write.
 func (c spaceCharge) query() string {
 	return url.Values{"keep": {strconv.FormatInt(c.keep, 10)}, "writer": {string(c.writer)}}.Encode()
 }
 
-// parseCharge decodes a query. Older nodes send none, and check their own disk.
+// parseCharge decodes a query.
 func parseCharge(query url.Values) spaceCharge {
 	keep, _ := strconv.ParseInt(query.Get("keep"), 10, 64)
 	return spaceCharge{keep, diskspace.Writer(query.Get("writer"))}

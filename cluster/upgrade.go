@@ -11,17 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 )
 
-// Upgraded reports whether every member, including dead ones, knows the commands
-// of version 2. Until then, writes that need them fail with ErrUpgrade. It says
-// nothing about later versions, so that an upgrade to one interrupts no older feature.
-func (n *Node) Upgraded() bool {
-	members := *n.machine.members.Load()
-	return len(members) > 0 && len(outdated(members, tableVersion)) == 0
-}
-
-// UsesTables reports whether the registry already holds data of command version 2.
-// Until then, writing an entry ends the option to roll back to version 1.
-func (n *Node) UsesTables() bool { return n.machine.needs.Load() >= tableVersion }
+// upgradeAdvice tells an operator what to do about a node that is too old for its cluster.
+const upgradeAdvice = "upgrade it; from a release before 0.6.0, stop all nodes first"
 
 // outdated returns the names of the members that do not know a command version.
 // It skips the former names of a renamed node.
@@ -38,21 +29,21 @@ func outdated(members []Member, version int) (names []string) {
 // minVersion returns the command version that a node needs to hold this state.
 func minVersion(tx *bbolt.Tx) int { return versionOfSchema(getUint(tx, schemaKey)) }
 
-// isGated reports whether k must wait until every member knows it.
-func (k kind) isGated() bool { return k <= lastKind && k.needs() >= tableVersion }
+// isGated reports whether c must wait until every member knows it.
+func (c *command) isGated() bool { return c.kind <= lastKind && c.needs() >= tableVersion }
 
 // runGated runs a command unless a member does not know it. The first command of
 // each version from 2 on raises the schema, which permanently excludes older nodes.
 // The leader checks the members too, but an old node may join in between.
 func (t *txn) runGated(c command) result {
-	needs := c.kind.needs()
-	if !c.kind.isGated() || minVersion(t.tx) >= needs {
+	needs := c.needs()
+	if !c.isGated() || minVersion(t.tx) >= needs {
 		return t.run(c)
 	}
 	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), needs); len(old) > 0 {
 		return result{Code: upgrade, Outdated: old}
 	}
-	t.recordErr(putUint(t.tx, schemaKey, versions[needs].schema))
+	t.recordErr(putUint(t.tx, schemaKey, schemaOf(needs)))
 	t.listsChanged = true
 	return t.run(c)
 }
@@ -64,25 +55,16 @@ func (n *Node) checkVersion(data []byte) result {
 	if err != nil || c.kind > lastKind {
 		return refused(unknownCommand)
 	}
-	members, needs := *n.machine.members.Load(), c.kind.needs()
-	if needs >= tableVersion {
-		if old := outdated(members, needs); len(old) > 0 {
-			return result{Code: upgrade, Outdated: old}
-		}
-	}
-	for _, m := range members {
-		if m.State != Dead && m.Version < needs {
-			n.log.Warn("refused a command that an older node does not know", "node", m.Node, "version", m.Version)
-			return refused(unknownCommand)
-		}
+	if old := outdated(*n.machine.members.Load(), c.needs()); c.isGated() && len(old) > 0 {
+		return result{Code: upgrade, Outdated: old}
 	}
 	return result{}
 }
 
 // gatedVersion returns the command version that a log entry needs, or 0 if it is not gated.
 func gatedVersion(l *raft.Log) int {
-	if l.Type == raft.LogCommand && len(l.Data) > 1 && l.Data[0] == commandFormat && kind(l.Data[1]).isGated() {
-		return kind(l.Data[1]).needs()
+	if c, err := decodeCommand(l.Data); err == nil && l.Type == raft.LogCommand && c.isGated() {
+		return c.needs()
 	}
 	return 0
 }
@@ -95,10 +77,10 @@ func (s *logStore) noteVersion(l *raft.Log) {
 // minPeerVersion returns the command version that a peer needs to exchange data
 // with this node. It rises before the first new command is replicated.
 func (n *Node) minPeerVersion() int {
-	return int(max(n.store.needs.Load(), n.machine.needs.Load()))
+	return int(max(oldestPeerVersion, n.store.needs.Load(), n.machine.needs.Load()))
 }
 
-// versionHeader carries the sender's command version. Version 1 does not send it.
+// versionHeader carries the sender's command version.
 const versionHeader = "Sluice-Node-Version"
 
 // versionTransport adds versionHeader to requests.
@@ -126,10 +108,10 @@ func (n *Node) refuseOldPeers(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		case r.URL.Path == registryPath+"write":
 			// The peer reports a refused command, but would retry an HTTP error forever.
-			n.log.Warn("refused a node that is too old for this cluster: upgrade it", "node", link.From(r))
+			n.log.Warn("refused a node that is too old for this cluster", "node", link.From(r), "do", upgradeAdvice)
 			n.reply(w, commitResult{Result: result{Code: upgrade, Outdated: []string{link.From(r)}}}, nil)
 		default:
-			http.Error(w, "the forwarding node is too old for this cluster: upgrade it", http.StatusServiceUnavailable)
+			http.Error(w, "the forwarding node is too old for this cluster: "+upgradeAdvice, http.StatusServiceUnavailable)
 		}
 	})
 }

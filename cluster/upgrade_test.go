@@ -2,8 +2,11 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +17,23 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-// asVersion1 makes a node present itself to its peers as the previous version.
-func asVersion1(c *Config) { c.version = 1 }
+// asVersion makes a node present itself to its peers as an older one.
+func asVersion(version int) func(*Config) { return func(c *Config) { c.version = version } }
+
+// newerRoom is a room with settings that later versions have added.
+type newerRoom struct {
+	Room
+	Sixth  bool `since:"6"`
+	Nested *struct {
+		Seventh int `since:"7"`
+	}
+}
+
+func createNewer(t *testing.T, s *testNode, id string, room newerRoom) error {
+	t.Helper()
+	_, err := s.write(t.Context(), createRoomV5, Request{ID: id}, struct{ Room newerRoom }{room})
+	return err
+}
 
 func TestUpgradeGate(t *testing.T) { simulate(t, testUpgradeGate) }
 
@@ -24,28 +42,19 @@ func testUpgradeGate(t *testing.T) {
 	leader, others := leaderOf(t, nodes)
 	old, follower := others[0], others[1]
 	old.stop(t)
-	old.start(t, asVersion1)
+	old.start(t, asVersion(changeVersion))
 	old.awaitReady(t)
-	createRooms(t, old.Node, 0, 1)
+	if err := createNewer(t, old, "", newerRoom{Name: "without the setting"}); err != nil {
+		t.Fatal(err)
+	}
+	room := newerRoom{Name: "a", Sixth: true}
 	wantRefused := func(s *testNode) {
 		t.Helper()
-		_, put := s.PutEntry(t.Context(), Request{ID: "put"}, Entry{Table: "t", Key: "k"})
-		_, public := s.CreateRoom(t.Context(), Request{}, Room{Name: "a", Public: true})
-		_, guests := s.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000", Guests: []string{}}, 0)
-		_, proof := s.UpdateRoom(t.Context(), Request{}, Room{Name: "room-000", MemberProof: "token"}, 0)
-		errs := []error{put, public, guests, proof, s.DeleteEntry(t.Context(), Request{}, "t", "k")}
-		for _, room := range []Room{{Transcode: true}, {HLS: true}, {Backup: "b"}, {ProgramAudio: "b"}, {Mix: &Mix{}}} {
-			room.Name = "room-000"
-			_, err := s.UpdateRoom(t.Context(), Request{}, room, 0)
-			errs = append(errs, err)
+		if err := createNewer(t, s, "create", room); !errors.Is(err, ErrUpgrade) || !strings.HasSuffix(err.Error(), " "+old.name) {
+			t.Errorf("%s: got %v, want ErrUpgrade naming %s", s.name, err, old.name)
 		}
-		for i, err := range errs {
-			if !errors.Is(err, ErrUpgrade) || !strings.HasSuffix(err.Error(), " "+old.name) {
-				t.Errorf("%s, write %d: got %v, want ErrUpgrade naming %s", s.name, i, err, old.name)
-			}
-		}
-		if s.Upgraded() || s.minPeerVersion() != 0 {
-			t.Errorf("%s considers the cluster upgraded", s.name)
+		if got := s.minPeerVersion(); got != changeVersion {
+			t.Errorf("%s has data of version %d, want %d", s.name, got, changeVersion)
 		}
 	}
 	wantRefused(leader)
@@ -54,25 +63,30 @@ func testUpgradeGate(t *testing.T) {
 	wantRefused(follower)
 
 	old.start(t)
-	testwait.Eventually(t, "upgraded", follower.Upgraded)
-	if _, err := follower.PutEntry(t.Context(), Request{ID: "put"}, Entry{Table: "t", Key: "k"}); err != nil {
-		t.Errorf("retry after the upgrade: %v", err)
+	testwait.Eventually(t, "upgraded", func() bool { return len(outdated(follower.Members(), statedVersion)) == 0 })
+	if err := createNewer(t, follower, "create", room); err != nil || follower.minPeerVersion() != statedVersion {
+		t.Errorf("retry after the upgrade: got %v and data of version %d", err, follower.minPeerVersion())
 	}
 }
 
-func TestOldNodeStaysOut(t *testing.T) { simulate(t, testOldNodeStaysOut) }
+func TestOldNodeStaysOut(t *testing.T) {
+	for version, room := range map[int]newerRoom{creatorVersion: {Name: "a"}, changeVersion: {Name: "a", Sixth: true}} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
+			simulate(t, func(t *testing.T) { testOldNodeStaysOut(t, version, room) })
+		})
+	}
+}
 
-func testOldNodeStaysOut(t *testing.T) {
+func testOldNodeStaysOut(t *testing.T, version int, room newerRoom) {
 	nodes := startCluster(t, 3)
 	leader, others := leaderOf(t, nodes)
 	downgraded, newcomer := others[0], newTestNode(t, 4)
 	downgraded.stop(t)
-	room, err := leader.CreateRoom(t.Context(), Request{}, Room{Name: "a", Guests: []string{}})
-	if err != nil || room.Guests == nil {
-		t.Fatalf("got %+v, %v, want an empty list of grants", room, err)
+	if err := createNewer(t, leader, "", room); err != nil {
+		t.Fatal(err)
 	}
 	for _, s := range []*testNode{downgraded, newcomer} {
-		s.start(t, joining(nodes, 3), asVersion1)
+		s.start(t, joining(nodes, 3), asVersion(version))
 		time.Sleep(5 * time.Second)
 		if _, err := s.UpdateRoom(t.Context(), Request{}, Room{Name: "a"}, 0); !errors.Is(err, ErrUpgrade) {
 			t.Errorf("%s: write: got %v, want ErrUpgrade", s.name, err)
@@ -83,8 +97,64 @@ func testOldNodeStaysOut(t *testing.T) {
 		s.stop(t)
 		s.start(t, joining(nodes, 3))
 		s.awaitReady(t)
-		if got, _ := s.Room("a"); !reflect.DeepEqual(got, room) {
-			t.Errorf("%s after its upgrade: got %+v, want %+v", s.name, got, room)
+		if _, ok := s.Room("a"); !ok {
+			t.Errorf("%s lacks the room after its upgrade", s.name)
+		}
+	}
+}
+
+func TestCommandStatesItsVersion(t *testing.T) {
+	t.Parallel()
+	seventh := newerRoom{Sixth: true}
+	if err := json.Unmarshal([]byte(`{"Nested":{"Seventh":1}}`), &seventh); err != nil {
+		t.Fatal(err)
+	}
+	for want, room := range map[int]newerRoom{5: {Title: "a"}, 6: {Sixth: true}, 7: seventh} {
+		l := entry(t, 1, 0, createRoomV5, Request{ID: "a"}, struct{ Rooms []newerRoom }{[]newerRoom{{}, room}})
+		stored := encodeEntry(l)
+		decoded, err := decodeEntry(1, stored)
+		if got := gatedVersion(&decoded); err != nil || got != want || decoded.Type != raft.LogCommand {
+			t.Errorf("got version %d, type %v and %v, want version %d", got, decoded.Type, err, want)
+		}
+		// Version 5 accepts the first format of a command, and the flags 0xf0 in the type.
+		if isReadable := l.Data[0] == commandFormat && raft.LogType(stored[12]&^0xf0) <= raft.LogConfiguration; isReadable != (want == 5) {
+			t.Errorf("version %d: got the format %d and the type %#x", want, l.Data[0], stored[12])
+		}
+	}
+}
+
+func TestLogOfANewerVersionIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := open(t, dir, asVersion(commandVersion+1))
+	newer := command{stated: commandVersion + 1, kind: createRoomV5, body: []byte(`{"Room":{"Name":"a"}}`)}
+	if res, err := n.propose(t.Context(), newer.encode()); err != nil || res.Code != done {
+		t.Fatalf("got %+v and %v, want the room", res, err)
+	}
+	closeNode(t, n)
+	if _, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: n.log}); !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %v, want ErrDamaged", err)
+	}
+}
+
+// A stored type gets new fields only with the tag since, which neededVersion reads.
+func TestNewFieldsStateTheirVersion(t *testing.T) {
+	t.Parallel()
+	for stored, want := range map[reflect.Type]int{
+		reflect.TypeFor[Room](): 32, reflect.TypeFor[DVR](): 4, reflect.TypeFor[Mix](): 5, reflect.TypeFor[Revocation](): 6,
+		reflect.TypeFor[Key](): 5, reflect.TypeFor[Entry](): 6, reflect.TypeFor[Item](): 5,
+	} {
+		untagged := 0
+		for field := range stored.Fields() {
+			since, err := strconv.Atoi(field.Tag.Get("since"))
+			if err != nil {
+				untagged++
+			} else if since < statedVersion || since > commandVersion {
+				t.Errorf("%v.%s has version %d, want %d to %d", stored, field.Name, since, statedVersion, commandVersion)
+			}
+		}
+		if untagged != want {
+			t.Errorf(`%v has %d fields without the tag since:"%d", want the %d of version 5`, stored, untagged, commandVersion, want)
 		}
 	}
 }
@@ -104,7 +174,7 @@ func TestUpgradeRace(t *testing.T) {
 func TestFormerNameDoesNotBlockUpgrade(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	closeNode(t, open(t, dir, asVersion1))
+	closeNode(t, open(t, dir, asVersion(1)))
 	mustPut(t, open(t, dir, func(c *Config) { c.Node = "renamed" }), Entry{Table: "t", Key: "k"})
 }
 

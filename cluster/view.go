@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -81,7 +82,9 @@ func (v *clusterView) nodeOf(voter string) string {
 
 // addressOf returns the address of a node's cluster port, or ErrUnreachable.
 func (v *clusterView) addressOf(node string) (string, error) {
-	if g, ok := v.addressBook.node(node); ok {
+	if g, ok := v.addressBook.node(node); g.isTooOld() {
+		return "", fmt.Errorf("%w: node %s is too old: %s", ErrUnreachable, node, upgradeAdvice)
+	} else if ok {
 		return g.Address, nil
 	}
 	if m, ok := v.machine.member(node); ok && m.Address != "" {

@@ -19,13 +19,13 @@ const writeTimeout = 3 * time.Second
 // CreateRoom creates a room. If the name is taken, it returns ErrExists and the
 // existing room.
 func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, error) {
-	return n.writeRoom(ctx, room.version().createRoom, req, roomBody{Room: room})
+	return n.writeRoom(ctx, createRoomV5, req, roomBody{Room: room})
 }
 
 // UpdateRoom replaces the settings of a room. If ifRevision is not zero and is not the
 // room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
-	return n.writeRoom(ctx, room.version().updateRoom, req, roomBody{Room: room, IfRevision: ifRevision})
+	return n.writeRoom(ctx, updateRoomV5, req, roomBody{Room: room, IfRevision: ifRevision})
 }
 
 // DeleteRoom deletes a room. If ifRevision is not zero and is not the room's revision,
@@ -85,8 +85,8 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	if err != nil {
 		return result{}, err
 	}
-	if res.Code == unknownCommand && k.needs() >= tableVersion { // the leader itself is older
-		res = result{Code: upgrade, Outdated: outdated(n.Members(), k.needs())}
+	if c, _ := decodeCommand(data); res.Code == unknownCommand && c.isGated() { // the leader itself is older
+		res = result{Code: upgrade, Outdated: outdated(n.Members(), c.needs())}
 	}
 	return res, res.err()
 }

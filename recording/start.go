@@ -63,17 +63,6 @@ func isValidID(id string) bool {
 // archive learns of a publisher slightly after its first packets.
 const lookBack = time.Second
 
-// roomOwner implements recorder.Config.Owner for one recording.
-type roomOwner struct {
-	archive *Archive
-	entry   *entry
-}
-
-func (o roomOwner) HasRoomLeft() bool {
-	r := o.archive.table.recordOf(o.entry)
-	return !r.Tentative && !o.archive.cfg.Owns(r.Room)
-}
-
 // startRecorder creates an entry for r and starts its recorder. It returns ErrRunning
 // if an entry other than replaces is recording the same media. delay is as in StartLate.
 func (a *Archive) startRecorder(r record, replaces *entry, delay time.Duration) (rec *recorder.Recorder, err error) {
@@ -86,7 +75,10 @@ func (a *Archive) startRecorder(r record, replaces *entry, delay time.Duration) 
 		ReconnectWindow: func() time.Duration { return a.cfg.rejoinIn(r.Room) },
 	}
 	if a.cfg.Owns != nil {
-		cfg.Owner = roomOwner{archive: a, entry: e}
+		cfg.HasRoomLeft = func() bool {
+			current := a.table.recordOf(e)
+			return !current.Tentative && !a.cfg.Owns(current.Room)
+		}
 	}
 	if r.Compose != "" {
 		cfg.KeyframeInterval = composeKeyframeInterval

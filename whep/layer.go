@@ -53,7 +53,7 @@ func (e *Endpoint) layerURL(id string) string { return e.Sessions.SessionURL(id)
 
 // PostLayer selects the layer of a viewer's video (WHEP layer selection extension). It
 // responds with 200, and the switch happens at the layer's next keyframe. It returns
-// session.ErrNotFound, a *session.OfferError, or an error from [session.ReadJSON] or
+// session.ErrNotFound, a *negotiate.OfferError, or an error from [session.ReadJSON] or
 // [sfu.Subscription.Select].
 //
 // The request may also change the session's publication, priority and paused kinds; see

@@ -292,7 +292,7 @@ func TestClientRejectsRedirectToGET(t *testing.T) {
 	n.waitEmpty(t)
 }
 
-// Every sfu.Trouble must be a known session.Cause.
+// Every sfu.Trouble must be a known diagnosis.Cause.
 func TestTroublesAreCauses(t *testing.T) {
 	for _, trouble := range []sfu.Trouble{
 		sfu.NoRTP, sfu.Silent, sfu.NoVideo, sfu.NoKeyframe, sfu.BFrames, sfu.ProfileDiffers, sfu.NotLive, sfu.CodecRefused,

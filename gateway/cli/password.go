@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
-	"golang.org/x/text/unicode/norm"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/base/bounded"
@@ -39,8 +38,7 @@ func readSecret(ctx context.Context, path string, stderr io.Writer) (string, err
 }
 
 // readPassword returns the only line of a file, or of stdin if path is "-". Quotes, #
-// and all but trailing spaces are part of the password. It is composed (Unicode NFC), as
-// most keyboards type it, for nodes of older releases. Errors never quote it.
+// and all but trailing spaces are part of the password. Errors never quote it.
 func readPassword(ctx context.Context, path string, stderr io.Writer) (string, error) {
 	switch password, err := readSecret(ctx, path, stderr); {
 	case err != nil:
@@ -49,10 +47,8 @@ func readPassword(ctx context.Context, path string, stderr io.Writer) (string, e
 		return "", errors.New("the password is empty; to remove one, use sluice rooms update ROOM --reset password")
 	case strings.Contains(password, "\n") || !utf8.ValidString(password) || len(password) > auth.MaxPassword:
 		return "", fmt.Errorf("want one line of UTF-8 text, of at most %d bytes", auth.MaxPassword)
-	case len(norm.NFC.String(password)) > auth.MaxPassword: // a few characters grow
-		return password, nil
 	default:
-		return norm.NFC.String(password), nil
+		return password, nil
 	}
 }
 

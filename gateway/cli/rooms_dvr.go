@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,7 +76,7 @@ func (c *roomsCmd) erase(ctx context.Context, stdout, stderr io.Writer) error {
 	if flags.To == nil {
 		c.warnIfLive(ctx, flags.path(""), stderr)
 	}
-	to = cmp.Or(header.Get("Sluice-Erased-To"), to) // an older node does not send it
+	to = header.Get("Sluice-Erased-To")
 	return c.printStatus(stdout, "the DVR video of room %s was erased up to %s", printable.String(flags.Room), printable.String(to))
 }
 

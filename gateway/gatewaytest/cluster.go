@@ -200,6 +200,9 @@ func (n *Member) Start() {
 // Running reports whether the node's process is running.
 func (n *Member) Running() bool { return n.process != nil && n.process.Running() }
 
+// Output returns the last lines that the current process wrote.
+func (n *Member) Output() []string { return n.process.Output() }
+
 // Done returns a channel that is closed when the current process has exited.
 func (n *Member) Done() <-chan struct{} { return n.process.Done() }
 

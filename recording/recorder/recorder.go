@@ -56,9 +56,9 @@ type Config struct {
 	KeyframeInterval time.Duration
 	// OriginalAudio records sfu.Offer.Original where there is one.
 	OriginalAudio bool
-	// Owner, if not nil, reports whether another node now records the room. The Recorder then
+	// HasRoomLeft, if not nil, reports whether another node now records the room. The Recorder then
 	// begins no publisher that is connected to another node.
-	Owner interface{ HasRoomLeft() bool }
+	HasRoomLeft func() bool
 
 	Dir  string // existing directory for the spool files
 	Node string // see spool.Head
@@ -279,7 +279,7 @@ func (r *Recorder) reconcile(now time.Time) {
 
 // isLeftToOwner reports whether a publisher is new and relayed, in a room that has left this node.
 func (r *Recorder) isLeftToOwner(o *sfu.Offer) bool {
-	if len(o.Path) == 0 || r.cfg.Owner == nil {
+	if len(o.Path) == 0 || r.cfg.HasRoomLeft == nil {
 		return false
 	}
 	for head := range r.publishers {
@@ -287,7 +287,7 @@ func (r *Recorder) isLeftToOwner(o *sfu.Offer) bool {
 			return false
 		}
 	}
-	return r.cfg.Owner.HasRoomLeft()
+	return r.cfg.HasRoomLeft()
 }
 
 // layers returns the RIDs of a session's layers that get their own files. "" stands for

@@ -62,7 +62,7 @@ async function testResponses() {
   const cases = [
     ['accepted', () => reply(200, '{"interval_ms":5000}'), [false, true]],
     ['no sink', () => reply(200, '{"interval_ms":0}'), [false]],
-    ['older node', () => reply(404, 'not found'), [false]],
+    ['ended session', () => reply(404, 'not found'), [false]],
     ['proxy error', () => reply(502, '<html>'), [false, false]],
     ['no network', () => { throw new TypeError('Failed to fetch'); }, [false, false]],
   ];

@@ -40,29 +40,28 @@ export interface Room {
   viewers: number;
   protected: boolean;
   members: string[];
-  // An older node of the cluster omits the remaining fields.
-  public?: boolean;
-  guests?: string[];
-  member_proof?: 'token' | 'name';
-  warnings?: string[];
-  transcode?: string;
-  hls?: boolean;
-  dvr?: DVR | null;
-  reconnect_window?: number;
-  captions?: string | null;
-  rtsp?: boolean;
-  latency?: string;
-  title?: string;
-  poster?: string;
-  listed?: boolean;
-  audience?: number;
-  direct?: string;
-  waiting_room?: boolean;
-  e2ee?: boolean;
-  program_audio?: string | null;
-  backup?: string | null;
-  mix?: Mix | null;
-  on_air?: { video: string | null; audio: string | null; backup: boolean };
+  public: boolean;
+  guests: string[];
+  member_proof: 'token' | 'name';
+  warnings: string[];
+  transcode: string;
+  hls: boolean;
+  dvr: DVR | null;
+  reconnect_window: number;
+  captions: string | null;
+  rtsp: boolean;
+  latency: string;
+  title: string;
+  poster: string;
+  listed: boolean;
+  audience: number;
+  direct: string;
+  waiting_room: boolean;
+  e2ee: boolean;
+  program_audio: string | null;
+  backup: string | null;
+  mix: Mix | null;
+  on_air: { video: string | null; audio: string | null; backup: boolean };
 }
 
 // The state of a transcoder, of a mix, or of one track in a mix.

@@ -31,10 +31,6 @@ func (s *Server) withAliases(next http.Handler) http.Handler {
 		first, _, _ := strings.Cut(strings.TrimPrefix(route.Path, "/"), "/")
 		reserved[first] = true
 	}
-	// /embed/whip, /hls/whip and /dvr/whip are aliases in the first release, which has no such routes.
-	delete(reserved, "embed")
-	delete(reserved, "hls")
-	delete(reserved, "dvr")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, endpoint, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 		switch {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,7 +15,7 @@ func (r *Route) isDestructive() bool {
 	return r.Destructive || r.Method == http.MethodDelete && !strings.HasPrefix(r.Path, "/s/")
 }
 
-// checkDestructive refuses a narrowing body on a destructive route. The handler
+// checkDestructive refuses a body on a destructive route. The handler
 // would not see it, and so delete more than the client meant.
 func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
 	if !route.isDestructive() {
@@ -26,7 +25,7 @@ func checkDestructive(w http.ResponseWriter, r *Request, route *Route) error {
 	if err != nil {
 		return err
 	}
-	if mayNarrow(route, body) {
+	if !isEmptyBody(body) {
 		return problem.Newf("json-malformed", "This request takes no body, so nothing was changed. If it has parameters, put them in the query.")
 	}
 	return nil
@@ -39,18 +38,6 @@ func checkTrailingSlash(r *Request, route *Route) error {
 		return problem.Newf("query-malformed", "The path ends with a slash, as if a name were missing, so nothing was changed. If the path is complete, remove the slash.")
 	}
 	return nil
-}
-
-func rangeNames() []string { return []string{"from", "to", "before", "after"} }
-
-// mayNarrow reports whether a body may be meant to limit a deletion. On the routes of stored video, any
-// may. Elsewhere, clients send the resource or a reason as a JSON object, which is harmless without a time.
-func mayNarrow(route *Route, body []byte) bool {
-	if isEmptyBody(body) {
-		return false
-	}
-	var fields map[string]json.RawMessage
-	return route.DeletesVideo || json.Unmarshal(body, &fields) != nil || slices.ContainsFunc(rangeNames(), func(name string) bool { return fields[name] != nil })
 }
 
 // isEmptyBody reports whether a body is one that HTTP libraries send in place of none.

@@ -46,8 +46,6 @@ type Route struct {
 	// Destructive marks a route without a body that deletes or ends something, although its
 	// method is not DELETE. Like a DELETE, it refuses a body.
 	Destructive bool
-	// DeletesVideo marks a destructive route of stored video, which refuses every field in a body.
-	DeletesVideo bool
 }
 
 // Media types for Route.Accepts.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/node/access"
+	"github.com/sluicemedia/sluice/gateway/internal/room/dvrseries"
 )
 
 const (
@@ -171,7 +172,8 @@ func (s *Service) syncRoom(ctx context.Context, id string) error {
 		case !wanted && !exists:
 			return nil
 		case !wanted:
-			err = registry.DeleteRoom(ctx, cluster.Request{}, name, 0)
+			deletion, _ := dvrseries.Plan(registry, room, nil, dvrseries.Intent{}) // only an adoption can fail
+			_, err = deletion.Commit(ctx, cluster.Request{}, nil)
 		case !exists:
 			room = cluster.Room{Name: name, Members: members, MemberProof: access.ProofToken, Direct: r.Direct}
 			_, err = registry.CreateRoom(ctx, cluster.Request{}, room)

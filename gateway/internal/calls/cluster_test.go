@@ -196,8 +196,10 @@ func (n *simNode) UpdateRoom(ctx context.Context, _ cluster.Request, room cluste
 	return room, err
 }
 
-func (n *simNode) DeleteRoom(ctx context.Context, _ cluster.Request, name string, _ uint64) error {
-	return n.write(ctx, func(s state, _ uint64) (cluster.Change, error) {
+// ChangeRoom only deletes, which is all that calls use it for.
+func (n *simNode) ChangeRoom(ctx context.Context, _ cluster.Request, before cluster.Room, _ *cluster.Room, _ []cluster.Entry) (cluster.Room, error) {
+	name := before.Name
+	return before, n.write(ctx, func(s state, _ uint64) (cluster.Change, error) {
 		room, exists := s.rooms[name]
 		if !exists {
 			return cluster.Change{}, cluster.ErrNotFound

@@ -39,7 +39,7 @@ type Registry interface {
 	Rooms(after string, limit int) []cluster.Room
 	CreateRoom(context.Context, cluster.Request, cluster.Room) (cluster.Room, error)
 	UpdateRoom(ctx context.Context, req cluster.Request, room cluster.Room, ifRevision uint64) (cluster.Room, error)
-	DeleteRoom(ctx context.Context, req cluster.Request, name string, ifRevision uint64) error
+	ChangeRoom(ctx context.Context, req cluster.Request, before cluster.Room, after *cluster.Room, entries []cluster.Entry) (cluster.Room, error)
 }
 
 // Config configures a Service.

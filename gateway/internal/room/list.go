@@ -18,7 +18,7 @@ const pathRooms = "/node/rooms" // lists a node's active rooms
 type State struct {
 	sfu.RoomInfo
 
-	Health string // the verdict about its stream; "" from an older node
+	Health string // the verdict about its stream
 }
 
 // StateOf adds to what the SFU of this node knows about a room.
@@ -36,8 +36,7 @@ func (s *Service) List(ctx context.Context, span noderpc.Span, search string, al
 	return s.list(ctx, span, url.Values{"search": {search}}, func(name string) bool { return s.matches(name, search) && allowed(name) })
 }
 
-// list is List with a filter for serveActiveRooms. Older nodes ignore the filter, so visible
-// must apply it too.
+// list is List with a filter for serveActiveRooms. visible must apply it too.
 func (s *Service) list(ctx context.Context, span noderpc.Span, filter url.Values, visible func(name string) bool) (_ []State, unreachable []string) {
 	var local []State
 	for name := range s.sfu.Names(span.After) {

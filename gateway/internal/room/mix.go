@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"reflect"
 	"slices"
 
@@ -75,18 +74,6 @@ func (c mixChange) apply(old *cluster.Mix, holder string) *cluster.Mix {
 		m.Holder = holder
 	}
 	return &m
-}
-
-// writeRoom calls write. While a member of the cluster cannot store the holder of a mix, it calls
-// write again without it.
-func writeRoom(r cluster.Room, write func(cluster.Room) (cluster.Room, error)) (cluster.Room, error) {
-	stored, err := write(r)
-	if !errors.Is(err, cluster.ErrUpgrade) || r.Mix == nil || r.Mix.Holder == "" {
-		return stored, err
-	}
-	r.Mix = new(*r.Mix)
-	r.Mix.Holder = ""
-	return write(r)
 }
 
 // checkMix refuses a mix that would contain itself.

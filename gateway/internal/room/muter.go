@@ -48,7 +48,7 @@ func NewMuter(rpc *noderpc.RPC, store *mutes.Store, participants *Participants, 
 // later publications of the same name or person. Concurrent changes to audio and to
 // video both take effect. Call Save afterwards.
 func (m *Muter) Mute(ctx context.Context, room string, pub sfu.PublicationInfo, change func(sfu.Muted) sfu.Muted) error {
-	publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity, access.Participant{})
+	publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity)
 	return m.apply(ctx, room, pub.Name, m.personOf(room, publisher), change)
 }
 
@@ -83,7 +83,7 @@ func (m *Muter) MuteAll(ctx context.Context, caller access.Participant, room str
 		if !pub.Live || pub.Name == info.Settings.Mix {
 			continue
 		}
-		publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity, access.Participant{})
+		publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity)
 		if slices.Contains(except, pub.Identity) && (!publisher.Claimed || !proved[pub.Identity]) {
 			continue
 		}

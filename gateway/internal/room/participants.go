@@ -47,16 +47,13 @@ func NewParticipants(n *node.Node, rpc *noderpc.RPC, local *access.Sessions, roo
 }
 
 // lookup returns the participant of a session on any node, or false if the session
-// has ended. If its node does not respond, the result matches no caller. Old nodes
-// never respond, so during an upgrade an equal identity counts as the caller.
-func (p *Participants) lookup(ctx context.Context, session, identity string, caller access.Participant) (access.Participant, bool) {
+// has ended. If its node does not respond, the result matches no caller.
+func (p *Participants) lookup(ctx context.Context, session, identity string) (access.Participant, bool) {
 	if p.node.IsLocalSession(session) || !p.node.Clustered() {
 		return p.local.Participant(session)
 	}
 	var found *access.Participant
 	switch err := p.rpc.Query(ctx, node.OfSession(session), pathParticipant, url.Values{"session": {session}}, &found); {
-	case err != nil && identity == caller.Identity && !p.node.Registry.Upgraded():
-		return caller, true
 	case err != nil:
 		return access.Participant{Identity: identity}, true
 	case found == nil:
@@ -100,7 +97,7 @@ func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Parti
 			return known && m.State == cluster.Draining
 		}
 		lookups++
-		found, running := p.lookup(ctx, s.Session, s.Identity, caller)
+		found, running := p.lookup(ctx, s.Session, s.Identity)
 		return running && found == caller
 	})
 }
@@ -125,7 +122,7 @@ func (p *Participants) RemoteHolders(ctx context.Context, caller access.Principa
 		return nil
 	}
 	if pub, _, err := FindPublication(p.sfu, offer.Room, cmp.Or(offer.Publication, access.MainPublication)); err == nil && len(pub.Path) > 0 {
-		if holder, running := p.lookup(ctx, pub.Session, pub.Identity, caller.Participant()); running {
+		if holder, running := p.lookup(ctx, pub.Session, pub.Identity); running {
 			return []access.Participant{holder}
 		}
 	}

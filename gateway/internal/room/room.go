@@ -147,7 +147,7 @@ func (s *Service) Create(ctx context.Context, by Creator, request cluster.Reques
 	if err != nil {
 		return r, false, err
 	}
-	r, err = writeRoom(r, func(r cluster.Room) (cluster.Room, error) { return plan.Commit(ctx, request, &r) })
+	r, err = plan.Commit(ctx, request, &r)
 	if err != nil {
 		return r, false, err
 	}
@@ -218,7 +218,7 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 		case isUnchanged && !plan.HasRecords():
 			return current, nil
 		}
-		changed, err = writeRoom(s.withGuests(changed, current), func(r cluster.Room) (cluster.Room, error) { return plan.Commit(ctx, cluster.Request{}, &r) })
+		changed, err = plan.Commit(ctx, cluster.Request{}, new(s.withGuests(changed, current)))
 		switch {
 		case err == nil:
 			s.logOrder(current, &changed, e)

@@ -1,7 +1,6 @@
 package doctest
 
 import (
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -10,31 +9,6 @@ import (
 )
 
 const index = "docs/README.md"
-
-// releasedLinks are the pages that released programs name in their help, errors, alerts and API.
-var releasedLinks = strings.Fields(`access.md adaptation.md analytics.md#kafka analytics.md#parquet authentication.md backup.md
-	broadcast.md#mix-several-publications browser-client.md calls.md cdn.md clients.md#bandwidth-adaptation clients.md#player-reports
-	clients.md#room-events cluster.md compose.md composite.md configuration.md destinations.md direct-calls.md encoders.md events.md
-	hls.md#behind-a-cdn https.md install.md#docker-compose kafka.md kubernetes.md meetings.md#direct-meetings meetings.md#peer-to-peer-calls
-	mixing.md monitoring.md parquet.md performance.md player-reports.md production.md#behind-a-reverse-proxy production.md#https
-	recording.md#back-up-running-recordings recording.md#compose-one-video recording.md#share-it-with-the-participants reference/alerts.md
-	reference/configuration.md reference/network.md#turn reference/rewind.md#states reverse-proxy.md rewind.md ringing.md rtsp.md sources.md
-	transcoding-nodes.md transcoding.md#capacity transcoding.md#install-ffmpeg turn.md webhooks.md`)
-
-func TestReleasedLinks(t *testing.T) {
-	for _, link := range releasedLinks {
-		if err := checkLink(os.DirFS(repository), index, link); err != nil {
-			t.Errorf("docs/%s: %v", link, err)
-		}
-	}
-}
-
-// isPointer reports whether a page only keeps a released link working. Such a page has no title.
-func isPointer(t *testing.T, name string) bool {
-	t.Helper()
-	isReleased := slices.ContainsFunc(releasedLinks, func(link string) bool { return strings.HasPrefix("docs/"+link, name) })
-	return isReleased && !strings.HasPrefix(readFile(t, name), "# ")
-}
 
 // linkedFiles returns the files to which a page links.
 func linkedFiles(t *testing.T, name string) (files []string) {
@@ -53,18 +27,8 @@ func TestEveryPageIsListed(t *testing.T) {
 			list = "docs/adr/README.md"
 		}
 		isInManual := path.Dir(name) == "." || strings.HasPrefix(name, "docs/")
-		if isInManual && name != index && !isPointer(t, name) && !slices.Contains(linkedFiles(t, list), name) {
+		if isInManual && name != index && !slices.Contains(linkedFiles(t, list), name) {
 			t.Errorf("%s does not list %s", list, name)
-		}
-	}
-}
-
-func TestNoPageLinksToAPointer(t *testing.T) {
-	for _, name := range markdownFiles(t) {
-		for _, file := range linkedFiles(t, name) {
-			if path.Ext(file) == ".md" && isPointer(t, file) {
-				t.Errorf("%s links to %s, which only points to another page", name, file)
-			}
 		}
 	}
 }

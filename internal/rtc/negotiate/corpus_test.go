@@ -330,6 +330,6 @@ func publicProblem(t *testing.T, err error) string {
 	if e, ok := errors.AsType[*negotiate.OfferError](err); ok {
 		return problem(t, (*negotiate.OfferError)(e))
 	}
-	t.Fatalf("got error %v (%T), want a *session.OfferError", err, err)
+	t.Fatalf("got error %v (%T), want a *negotiate.OfferError", err, err)
 	return ""
 }

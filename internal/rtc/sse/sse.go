@@ -58,7 +58,7 @@ func AddLink(h http.Header, url, rel string, types []Type) {
 
 // Post creates an event stream and responds with 201 and the stream's URL in Location.
 // url is the session's events URL. Post returns session.ErrNotFound, ErrTooManyStreams,
-// a *session.OfferError or an error from [session.ReadJSON].
+// a *negotiate.OfferError or an error from [session.ReadJSON].
 func (s *Session) Post(w http.ResponseWriter, r *http.Request, url string) error {
 	body, err := session.ReadJSON(w, r)
 	if err != nil {

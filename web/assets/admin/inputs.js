@@ -163,7 +163,7 @@ export class InputManager {
   #drawTile(tile, p) {
     const room = this.#room;
     if (!room) return;
-    const onAir = room.on_air ?? { video: room.program, audio: room.program }; // an older node reports none
+    const onAir = room.on_air;
     const number = this.#names.indexOf(p.name) + 1;
     setText(find(tile, '.identity'), this.#publishers.get(p.session) || p.identity || '');
     drawPill(find(tile, '.pill.live'), p.live ? 'good' : 'warn', p.live ? 'Live' : 'Silent');

@@ -37,7 +37,7 @@ export class NodeCharts {
     element.append(...this.#charts.map((chart) => chart.element));
   }
 
-  /** @param {API.Node['history']} history undefined for a node that is down, or of an older release */
+  /** @param {API.Node['history']} history undefined for a node that is down */
   draw(history) {
     show(this.#element, history !== undefined);
     if (!history || history === this.#drawn) return;

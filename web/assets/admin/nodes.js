@@ -100,7 +100,7 @@ export class NodesView {
     details.loading = true;
     try {
       if (due) {
-        const { version = '', memory, history, overload, reload_error: reloadError } = await this.#page.api.node(node.id); // an older release reports none
+        const { version = '', memory, history, overload, reload_error: reloadError } = await this.#page.api.node(node.id);
         Object.assign(details, { version, memory, history, overload, reloadError, loadedAt: performance.now() });
       }
       if (node.state === 'draining') details.drain = await this.#page.api.drainProgress(node.id);

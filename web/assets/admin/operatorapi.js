@@ -93,7 +93,7 @@ export class OperatorAPI extends AdminAPI {
     try {
       return await this.send('GET', roomPath(room, kind));
     } catch (error) {
-      if (asProblem(error).status !== 404) throw error; // 404: the room is not permanent, or the node is older
+      if (asProblem(error).status !== 404) throw error; // 404: the room is not permanent
       return { items: [] };
     }
   }

@@ -96,7 +96,7 @@ async function refresh() {
   if (document.hidden || busy) return;
   busy = true;
   const results = await Promise.allSettled([loadStreams(), loadRooms()]);
-  show($('outdated'), results.some((result) => result.status === 'rejected' && asProblem(result.reason).status !== 404)); // 404: an older node
+  show($('outdated'), results.some((result) => result.status === 'rejected'));
   busy = false;
 }
 

@@ -70,7 +70,7 @@ export class Meeting extends EventTarget {
     this.#info.expire();
     const info = await this.#info.read(token);
     if (!info) return;
-    this.stored = info.dvr === true; // an older node omits it
+    this.stored = info.dvr;
     this.title = info.title || this.room;
     setText($('room'), this.title);
     setTitle(`Meet ${this.title}`);

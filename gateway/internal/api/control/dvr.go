@@ -28,7 +28,7 @@ type DVR struct {
 func (h *DVR) Routes() []api.Route {
 	return []api.Route{{
 		Method: "DELETE", Path: "/v1/rooms/:room/dvr", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Record), Handler: h.erase,
-		Query: []string{"to"}, DeletesVideo: true,
+		Query: []string{"to"},
 	}}
 }
 

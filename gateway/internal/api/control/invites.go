@@ -75,10 +75,8 @@ func (h *Invites) create(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	if h.Registry.Upgraded() { // otherwise Store fails, and no room must be left behind
-		if err := h.registerRoom(r, invite.Grants); err != nil {
-			return err
-		}
+	if err := h.registerRoom(r, invite.Grants); err != nil {
+		return err
 	}
 	if err := h.Access.Invites.Store(r.Context(), r.Room(), invite); err != nil {
 		return err

@@ -29,7 +29,7 @@ func (h *Orphans) Routes() []api.Route {
 	owner := h.Locate.PreferRoomOwner
 	return []api.Route{
 		{Method: "POST", Path: "/v1/rooms/:room/dvr/adopt", Location: owner, Auth: api.Operator, Handler: h.adopt},
-		{Method: "DELETE", Path: "/v1/rooms/:room/dvr/orphans", Location: owner, Auth: api.Operator, Handler: h.erase, DeletesVideo: true},
+		{Method: "DELETE", Path: "/v1/rooms/:room/dvr/orphans", Location: owner, Auth: api.Operator, Handler: h.erase},
 	}
 }
 

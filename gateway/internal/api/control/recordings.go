@@ -45,7 +45,7 @@ func (h *Recordings) Routes() []api.Route {
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
 		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
-		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.CurrentOrOperator, DeletesVideo: true},
+		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.CurrentOrOperator},
 		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop), Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: download(serveFile)},
 		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: download(serveFile)},
@@ -241,9 +241,6 @@ func (h *Recordings) start(w http.ResponseWriter, r *api.Request) error {
 	options := recording.Options{Room: r.Room(), Publication: body.Publication, Layers: body.Layers, Compose: body.Compose, Share: h.Service.SharesByDefault()}
 	if body.Share != nil {
 		options.Share = *body.Share
-	}
-	if err := h.Service.CheckSharing(); err != nil && options.Share {
-		return err
 	}
 	h.Sources.Demand(r.Context(), r.Room(), cmp.Or(body.Publication, remote.Everything))
 	m, err := h.Service.Requests.Start(r.Context(), options)

@@ -105,7 +105,7 @@ func (h *Tokens) join(w http.ResponseWriter, r *api.Request) error {
 	}
 	room := r.Room()
 	request := access.JoinRequest{Room: room, Identity: body.Identity, Name: body.Name, Invite: body.Invite, Previous: body.Previous, Credentials: r.Credentials}
-	switch r.URL.Query().Get("pass_lock") { // not in the body, where older nodes would refuse it
+	switch r.URL.Query().Get("pass_lock") { // not in the body, where nodes of 0.6.0 would refuse it
 	case "true":
 		request.PassLock = true
 	case "", "false":

@@ -19,8 +19,7 @@ type hello struct {
 	Resumed         bool       // see admit.Client
 	Query           url.Values // likewise
 	Handover, Video bool       // see cue
-	// Original says that every node could take the encoder's own audio when it connected. An upgrade
-	// therefore changes no stream, and splits no recording.
+	// Original is always set. Without it, an owner of 0.6.0 drops the encoder's own audio.
 	Original bool
 }
 

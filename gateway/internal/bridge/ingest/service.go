@@ -10,10 +10,8 @@ import (
 	"errors"
 	"log/slog"
 	"net/url"
-	"slices"
 	"sync"
 
-	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/bridge"
 	"github.com/sluicemedia/sluice/gateway/internal/bridge/admit"
 	"github.com/sluicemedia/sluice/gateway/internal/broadcast/transcode"
@@ -68,12 +66,6 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, streams: map[*stream]struct{}{}, received: map[string]chan<- url.Values{}}
 	cfg.RPC.HandleStream("POST "+forwardPath, s.receive)
 	return s
-}
-
-// nodesTakeOriginals reports whether every member can relay and record an encoder's own audio.
-func (s *Service) nodesTakeOriginals() bool {
-	const firstVersion = 4
-	return !slices.ContainsFunc(s.cfg.Stages.Node.Registry.Members(), func(m cluster.Member) bool { return m.Version < firstVersion })
 }
 
 // locked calls change with s.mu held.

@@ -46,7 +46,7 @@ func (s *Service) Pull(ctx context.Context, labels session.Labels, r bridge.Read
 		defer reporting.Unlock()
 		report(SourceStatus{OnAir: p.started.Load(), Cause: trackFault(p.session.Info().Cause)})
 	}
-	p.onAir, p.media.keepsOriginal = update, s.cfg.OriginalAudio && s.nodesTakeOriginals()
+	p.onAir, p.media.keepsOriginal = update, s.cfg.OriginalAudio
 	if k, ok := r.(bridge.KeyframeRequester); ok {
 		p.media.requestKeyframe = k.RequestKeyframe
 	}

@@ -52,7 +52,6 @@ type sink interface {
 type stream struct {
 	service   *Service
 	request   bridge.Request
-	original  bool // see hello
 	cancel    context.CancelFunc
 	forwarded atomic.Bool
 	switched  chan struct{} // signaled when previous gets no more frames; capacity 1
@@ -179,14 +178,13 @@ func (st *stream) open(ctx context.Context, h hello) error {
 		return err
 	}
 	if st.account == nil {
-		st.original = s.nodesTakeOriginals()
 		st.account, err = s.cfg.Memory.Admit(client.Owner(), memory.Sessions, connectionSize)
 		if err != nil {
 			return err
 		}
 	}
 	st.mu.Lock()
-	h.Request, h.Handover, h.Video, h.Original = st.request, st.current != nil, st.hasVideo, st.original
+	h.Request, h.Handover, h.Video, h.Original = st.request, st.current != nil, st.hasVideo, true
 	st.mu.Unlock()
 	return stages.Place(ctx, placement.Offer{Room: client.Room, Publication: client.Publication}, func(ctx context.Context, node string) (err error) {
 		var next sink
@@ -233,7 +231,7 @@ func (s *Service) admit(ctx context.Context, c admit.Client, h hello) (p *publis
 	c.Resumed, c.Query = h.Resumed, h.Query
 	err = s.cfg.Stages.Open(ctx, c, func(labels session.Labels) (err error) {
 		if p, err = s.openPublisher(labels, c.Remote, nil); err == nil {
-			p.cue, p.media.keepsOriginal = h.cue(), h.Original && s.cfg.OriginalAudio
+			p.cue, p.media.keepsOriginal = h.cue(), s.cfg.OriginalAudio
 		}
 		return err
 	})

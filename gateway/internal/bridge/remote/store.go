@@ -19,9 +19,6 @@ import (
 // resolveTimeout limits the check of a new URL's host name. Each connection checks it again.
 const resolveTimeout = 2 * time.Second
 
-// creatorVersion is the registry version of a record with a creator or a fingerprint.
-const creatorVersion = 4
-
 // record is the value of a source or destination in the registry.
 type record struct {
 	Options
@@ -29,7 +26,7 @@ type record struct {
 	Sealed   []byte `json:"sealed,omitempty"`
 	Target   string `json:"target"`
 	// The identity and the access.Principal.HolderName of the caller that stored it. They are empty
-	// if it was stored before every member knew creatorVersion.
+	// in records of registry version 3.
 	Creator string `json:"creator,omitempty"`
 	Holder  string `json:"holder,omitempty"`
 	// Proven is the revision with which a camera accepted the login, or 0; see storeProof. A release
@@ -124,10 +121,6 @@ func (s *Service) store(ctx context.Context, creator access.Principal, r record)
 		return Info{}, false, err
 	}
 	item, err = s.write(ctx, r)
-	if errors.Is(err, cluster.ErrUpgrade) && r.Holder != "" {
-		r.Creator, r.Holder = "", ""
-		item, err = s.write(ctx, r)
-	}
 	if errors.Is(err, cluster.ErrLimit) {
 		err = problem.New("too-many-" + string(id.Kind) + "s")
 	}
@@ -144,9 +137,6 @@ func (s *Service) write(ctx context.Context, r record) (cluster.Item, error) {
 		return cluster.Item{}, err
 	}
 	item := cluster.Item{Kind: r.id.Kind.item(), Room: r.id.Room, Name: r.id.Name, Value: value, Revision: r.revision}
-	if r.Holder != "" || r.Fingerprint != "" {
-		item.Version = creatorVersion
-	}
 	return s.cfg.Node.Registry.PutItem(ctx, cluster.Request{}, item)
 }
 

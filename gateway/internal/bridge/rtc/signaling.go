@@ -42,7 +42,7 @@ func (s *signaling) open(ctx context.Context, pc *webrtc.PeerConnection) (*whipc
 }
 
 // RoundTrip sends the secret only to the origin of the configured URL. net/http would also
-// send it to subdomains and other ports, and session.Client to any Location.
+// send it to subdomains and other ports, and whipclient.Client to any Location.
 func (s *signaling) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Del("Referer") // the previous URL may contain a key
@@ -116,7 +116,7 @@ func markErrors(dial dialFunc) dialFunc {
 	}
 }
 
-// redact replaces an error of session.Client, which may quote the URL or the server.
+// redact replaces an error of whipclient.Client, which may quote the URL or the server.
 func redact(err error) error {
 	for _, known := range []error{ErrAudioCodec, ErrVideoCodec} {
 		if errors.Is(err, known) {

@@ -33,7 +33,7 @@ func (a *announcer) run(ctx context.Context) {
 
 func (a *announcer) announce(ctx context.Context) error {
 	registry := a.node.Registry
-	if self := registry.Self(); self.Incarnation == 0 || self.State == cluster.Dead || !registry.UsesTables() {
+	if self := registry.Self(); self.Incarnation == 0 || self.State == cluster.Dead {
 		return nil
 	}
 	e, exists := registry.Entry(holderTable, a.node.ID)

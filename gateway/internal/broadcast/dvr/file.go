@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// emptySegment is a "free" box, the content of a gap in the playlist of an older node.
+// emptySegment is a "free" box, which stands in for a piece that a rendition lacks.
 const emptySegment = "\x00\x00\x00\x08free"
 
 // File is a segment or an initialization section.

@@ -3,7 +3,6 @@ package dvr
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -15,8 +14,6 @@ const (
 	// holderTable has a holderRecord for each node with media that exists only on its disk. An entry
 	// outlasts the membership, which a dead node soon loses.
 	holderTable = "dvr-holders"
-	// holderVersion is the registry version from which a member without an entry has no such media.
-	holderVersion = 5
 
 	// A record is widened within holderInterval, and narrowed within holderRenewal.
 	holderInterval = time.Second
@@ -85,12 +82,6 @@ func (l *lister) awayFrom(ctx context.Context, f folder, members []cluster.Membe
 	})
 	if err != nil {
 		return nil, err
-	}
-	records = maps.Clone(records)
-	for _, m := range members {
-		if m.Version < holderVersion {
-			records[m.Node] = unknownRecord(m.Voter)
-		}
 	}
 	for id, record := range records {
 		isAsked := slices.ContainsFunc(members, func(m cluster.Member) bool {

@@ -62,7 +62,7 @@ func (l listing) memory() int { return sliceMemory(l.chunks) + sliceMemory(l.abs
 type holding struct {
 	Chunks []string `json:"chunks"`
 	Open   []string `json:"open"`
-	// Version changes when a chunk leaves the folder. Older nodes send none.
+	// Version changes when a chunk leaves the folder.
 	Version string `json:"version,omitempty"`
 }
 

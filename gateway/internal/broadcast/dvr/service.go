@@ -311,7 +311,6 @@ func (s *Service) Apply(c cluster.Change) {
 			s.supervisor.changed.Add(c.Room.Name)
 		}
 		if c.Before != nil && c.Before.DVR != nil {
-			s.keeper.Apply(c)
 			s.supervisor.changed.Add(c.Before.Name)
 			if c.Room != nil && c.Room.DVR != nil && !c.Room.DVR.Erased.Equal(c.Before.DVR.Erased) {
 				s.sweepSoon()

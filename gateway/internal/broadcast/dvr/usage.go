@@ -87,7 +87,7 @@ func (u *seriesUsage) add(p policy, b batch, now millis) {
 // DiskUsage describes a node's --dvr-dir, in bytes.
 type DiskUsage struct {
 	Free  *int64 `json:"free"` // nil if the system does not tell
-	Size  *int64 `json:"size"` // of the whole disk; likewise, and from an older node
+	Size  *int64 `json:"size"` // of the whole disk; likewise
 	Used  int64  `json:"used"`
 	Limit int64  `json:"limit"`
 }

@@ -111,8 +111,8 @@ func (o *origin) serveHandover(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	defer o.release(st, epoch)                                                                            // after the write, for which a stopping node waits
-	sameAudience := !query.Has("public") || query.Get("public") == strconv.FormatBool(st.audience.public) // an older node does not say
+	defer o.release(st, epoch) // after the write, for which a stopping node waits
+	sameAudience := query.Get("public") == strconv.FormatBool(st.audience.public)
 	sameAudience = sameAudience && query.Get("storage") == st.audience.encode()
 	if state := o.freeze(st, epoch); state != nil && sameAudience && o.isWanted(st) {
 		return o.sendHandover(w, st.room, state)

@@ -107,8 +107,8 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 	}
 	body := make([]byte, resp.ContentLength)
 	revision, err := strconv.ParseUint(resp.Header.Get(headerRevision), 10, 64)
-	if err != nil { // an older node does not say
-		revision = r.revision
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s sent no revision", noderpc.ErrUnreachable, peer)
 	}
 	response := &Response{Body: body, Generation: resp.Header.Get(headerGeneration), revision: revision}
 	ended, release := s.cache.pin(r.room, response)
@@ -163,7 +163,7 @@ func (s *Service) getForPeer(ctx context.Context, u *url.URL) (*Response, error)
 	if err != nil {
 		return nil, fmt.Errorf("hls: fetch for a node: %w", err)
 	}
-	revision, _ := strconv.ParseUint(query.Get("revision"), 10, 64) // 0 from an older node
+	revision, _ := strconv.ParseUint(query.Get("revision"), 10, 64) // 0 if absent
 	public := query.Get("public") == "true"
 	room, err := s.Room(ctx, query.Get("room"))
 	missed := room.Created.UnixNano() < created || room.Revision < revision && public != s.origin.cfg.IsPublic(room)

@@ -29,7 +29,7 @@ type candidate struct {
 
 // rank orders candidates: this node, its region, other regions, and then the same for
 // nodes that have failed. Nodes that report no capacity follow the others of their
-// group, because there are no reports without a quorum or through an older leader.
+// group, because there are no reports without a quorum.
 func (c candidate) rank() (rank int) {
 	for _, worse := range []bool{c.avoided, c.foreign, !c.self && c.load.TranscodeCores <= 0, !c.self} {
 		rank *= 2

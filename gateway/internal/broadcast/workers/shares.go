@@ -41,7 +41,7 @@ func holderOf(h fairshare.Holder, room string) fairshare.Holder {
 	return fairshare.Holder{Subnet: h.WithSubnet().Subnet, Credential: digest(h.Credential), Identity: digest(h.Identity)}
 }
 
-// A claimant travels in headers, which older nodes ignore. They would refuse a field of the request.
+// A claimant travels in headers.
 const (
 	holderHeader  = "Sluice-Holder" // CREDENTIAL/IDENTITY/SUBNET
 	insistsHeader = "Sluice-Insists"
@@ -54,14 +54,12 @@ func (c claimant) addTo(h http.Header) {
 	}
 }
 
-// readClaimant returns the claimant of a request. An older owner names none, and cannot ask twice.
+// readClaimant returns the claimant of a request.
 func readClaimant(h http.Header, room string) claimant {
-	parts := strings.Split(h.Get(holderHeader), "/")
-	if len(parts) != 3 {
-		return claimant{holder: holderOf(fairshare.Holder{}, room), room: room, insists: true}
-	}
-	subnet, _ := netip.ParseAddr(parts[2]) // all invalid ones count as one
-	return claimant{fairshare.Holder{Subnet: subnet, Credential: parts[0], Identity: parts[1]}, room, h.Get(insistsHeader) != ""}
+	credential, rest, _ := strings.Cut(h.Get(holderHeader), "/")
+	identity, address, _ := strings.Cut(rest, "/")
+	subnet, _ := netip.ParseAddr(address) // all invalid ones count as one
+	return claimant{fairshare.Holder{Subnet: subnet, Credential: credential, Identity: identity}, room, h.Get(insistsHeader) != ""}
 }
 
 // shares counts capacity by caller and by room.

@@ -47,7 +47,7 @@ type sendRequest struct {
 	Claimed  bool         `json:"claimed"`
 	Sender   string       `json:"sender"`
 
-	Holder fairshare.Holder `json:"holder"` // older nodes send none
+	Holder fairshare.Holder `json:"holder"`
 }
 
 // sendResponse has one of its fields.

@@ -79,7 +79,7 @@ func New(cfg Config) *Authority {
 		unchecked: workset.New(), keysChanged: cfg.KeysChanged,
 	}
 	a.leases = newLeases(a.revoked)
-	a.removals = &removals{registry: cfg.Registry, leases: a.leases, unchecked: a.unchecked, unsaved: map[string]time.Time{}, local: map[string]time.Time{}}
+	a.removals = &removals{registry: cfg.Registry, leases: a.leases, unchecked: a.unchecked, unsaved: map[string]time.Time{}}
 	a.kicks = &kicks{store: cfg.Registry.Revoke, leases: a.leases, removals: a.removals, unsaved: map[string]cluster.Revocation{}}
 	a.Sessions = &Sessions{
 		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.withdrawn, isAdmitted: a.isAdmitted,

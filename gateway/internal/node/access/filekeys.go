@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"crypto/hmac"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -23,8 +22,6 @@ const fileKeyLife = 6 * time.Hour
 //
 // The key in a URL is the encrypted description of the token that obtained it, so
 // the URL is revoked with that token and can be shared without naming its owner.
-// Nodes of the first release know only a plain MAC; that form is still accepted,
-// and is issued until all nodes are upgraded.
 type FileKeys struct{ authority *Authority }
 
 // fileOwner is the encrypted content of a key.
@@ -66,12 +63,9 @@ func (f *FileKeys) sign(ctx context.Context, owner fileOwner, recording string, 
 		if k.Expires.Before(expires) {
 			continue
 		}
-		key := mac(mac(k.Secret, plainFileLabel), file)
-		if owner.Link != "" || a.registry.Upgraded() {
-			var err error
-			if key, err = seal(k.Secret, file, owner); err != nil {
-				return "", fmt.Errorf("access: sign a URL: %w", err)
-			}
+		key, err := seal(k.Secret, file, owner)
+		if err != nil {
+			return "", fmt.Errorf("access: sign a URL: %w", err)
 		}
 		return "?" + url.Values{"until": {until}, "key": {base64.RawURLEncoding.EncodeToString(key)}}.Encode(), nil
 	}
@@ -84,10 +78,10 @@ func (f *FileKeys) Valid(ctx context.Context, query url.Values, recording, part 
 	if err != nil || time.Now().After(time.Unix(until, 0)) {
 		return false
 	}
-	owner, genuine := f.open(query, recording, part)
+	owner := f.open(query, recording, part)
 	switch {
 	case owner == nil:
-		return genuine
+		return false
 	case owner.Link != "":
 		return f.authority.holds(ctx, func() bool {
 			_, exists := f.authority.Links.get(recording, owner.Link)
@@ -100,33 +94,30 @@ func (f *FileKeys) Valid(ctx context.Context, query url.Values, recording, part 
 
 // IsTokenRevoked reports whether the token that obtained a query has lost its access to the part.
 func (f *FileKeys) IsTokenRevoked(query url.Values, recording, part string) bool {
-	owner, _ := f.open(query, recording, part)
+	owner := f.open(query, recording, part)
 	return owner != nil && owner.Link == "" && !f.mayRecord(owner)
 }
 
 // IsOfLink reports whether a query was signed for a recording's link.
 func (f *FileKeys) IsOfLink(query url.Values, recording, part string) bool {
-	owner, _ := f.open(query, recording, part)
+	owner := f.open(query, recording, part)
 	return owner != nil && owner.Link != ""
 }
 
-// open checks the key of a query. A plain MAC is genuine, but has no owner.
-func (f *FileKeys) open(query url.Values, recording, part string) (_ *fileOwner, genuine bool) {
+// open returns the owner of a query's key, or nil if that is not genuine.
+func (f *FileKeys) open(query url.Values, recording, part string) *fileOwner {
 	key, err := base64.RawURLEncoding.Strict().DecodeString(query.Get("key"))
 	if err != nil {
-		return nil, false
+		return nil
 	}
 	file := recording + "/" + part + "/" + query.Get("until")
 	for _, k := range f.authority.keys.list() {
-		if hmac.Equal(key, mac(mac(k.Secret, plainFileLabel), file)) {
-			return nil, true
-		}
 		var owner fileOwner
 		if unseal(k.Secret, file, key, &owner) {
-			return &owner, true
+			return &owner
 		}
 	}
-	return nil, false
+	return nil
 }
 
 // mayRecord reports whether the token that a key describes still has the grant record.

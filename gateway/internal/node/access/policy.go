@@ -43,8 +43,6 @@ func (a *Authority) Warnings(room cluster.Room) []string {
 	case len(room.Members) == 0:
 	case authentication && byName:
 		warnings = append(warnings, `Each member name is a password: anyone who knows it can join as that member. Set "member_proof":"token".`)
-	case authentication && !a.registry.Upgraded():
-		warnings = append(warnings, "Each member name is a password until all nodes are upgraded: older nodes ignore member_proof.")
 	case !authentication && !byName:
 		warnings = append(warnings, "Members cannot join: member_proof is token, and the node has no authentication to verify one.")
 	}

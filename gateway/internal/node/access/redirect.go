@@ -41,7 +41,7 @@ type ticket struct {
 	Hops  int    `json:"hops"`
 	Until int64  `json:"exp"` // Unix milliseconds, like the other times
 	Nonce string `json:"nonce"`
-	// Incarnation is that of Node, as the issuer knew it. Older releases leave it out.
+	// Incarnation is that of Node, as the issuer knew it.
 	Incarnation uint64 `json:"inc,omitempty"`
 
 	Identity  string   `json:"sub,omitempty"`

@@ -18,8 +18,6 @@ const (
 	anyone = ""
 	// removalLife outlasts every credential that can carry an earlier admission.
 	removalLife = MaxPlaylistKeyLife + time.Hour
-	// maxLocalRemovals limits the removals that only this node knows; the oldest are dropped.
-	maxLocalRemovals = 10_000
 )
 
 // removals records when participants were kicked, which voids the admissions of all their
@@ -31,11 +29,8 @@ type removals struct {
 	leases    *leases
 	unchecked *workset.Set // see Authority
 
-	mu      sync.Mutex           // guards the fields below
+	mu      sync.Mutex           // guards unsaved
 	unsaved map[string]time.Time // by the key of the entry
-	// local holds the removals from a registry of version 1. An entry would end the option to
-	// roll back, and no room has a waiting room yet.
-	local map[string]time.Time
 }
 
 func removalKey(room, identity string) string { return room + "/" + identity }
@@ -55,7 +50,7 @@ func (r *removals) lastOfAnyone(room string) time.Time { return r.get(removalKey
 
 func (r *removals) get(key string) time.Time {
 	r.mu.Lock()
-	unsaved := later(r.unsaved[key], r.local[key])
+	unsaved := r.unsaved[key]
 	r.mu.Unlock()
 	entry, _ := r.registry.Entry(removalTable, key)
 	stored, _ := time.Parse(time.RFC3339Nano, string(entry.Value)) // zero without an entry
@@ -89,27 +84,9 @@ func (r *removals) add(b bearer, room string) {
 func (r *removals) put(key string) {
 	now := time.Now()
 	r.mu.Lock()
-	if r.registry.UsesTables() && r.registry.Upgraded() {
-		r.unsaved[key] = now
-	} else {
-		r.addLocal(key, now)
-	}
+	r.unsaved[key] = now
 	r.mu.Unlock()
 	r.endLeases(key, now)
-}
-
-// addLocal records a removal that is never stored. r.mu is held.
-func (r *removals) addLocal(key string, now time.Time) {
-	r.local[key] = now
-	if len(r.local) <= maxLocalRemovals {
-		return
-	}
-	for other, at := range r.local {
-		if at.Before(r.local[key]) {
-			key = other
-		}
-	}
-	delete(r.local, key)
 }
 
 // apply follows a removal in the registry.

@@ -9,21 +9,18 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 )
 
-func TestKickKeepsTheRegistryVersion(t *testing.T) {
+func TestKickCountsInALaterWaitingRoom(t *testing.T) {
 	f := newFixture(t)
 	room := must(f.registry.CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "r"}))
 	backend := f.tenant("r")
 	spare := must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(backend)})).Token
 	f.want(f.joinAndKick(backend, "r", "ann"), auth.Subscribe, "token-revoked")
-	if f.registry.UsesTables() {
-		t.Error("a kick has ended the option to roll back to registry version 1")
-	}
 	room.WaitingRoom = true
 	must(f.registry.UpdateRoom(t.Context(), cluster.Request{}, room, room.Revision))
 	f.want(spare, auth.Subscribe, "not-admitted")
 	f.joinAndKick(backend, "r", "bob")
 	if _, stored := f.registry.Entry(removalTable, removalKey("r", "bob")); !stored {
-		t.Error("a removal is not stored in a registry of version 2")
+		t.Error("a removal is not stored")
 	}
 }
 

@@ -92,7 +92,7 @@ func GatherFrom[T any](ctx context.Context, c *RPC, members []cluster.Member, pa
 }
 
 // Span is the part of a sorted list that one page needs from each node. The zero
-// value is the whole list, which is what older nodes request and return.
+// value is the whole list.
 type Span struct {
 	After string // exclusive lower bound of the keys
 	Last  string // inclusive upper bound; "" for none

@@ -152,9 +152,6 @@ func (l *link) offer(key string, o *sfu.Offer, now time.Time) {
 		video := described.Kind == "video"
 		d := describe(described)
 		d.Original = tr == o.Original
-		if d.Derived && !l.derived {
-			continue
-		}
 		if out == nil {
 			t.lastTrack++
 			out = &output{link: l, id: t.lastTrack, track: tr, video: video}

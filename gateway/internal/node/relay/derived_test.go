@@ -77,33 +77,6 @@ func TestDerivedLayerEndsDuringAnOutage(t *testing.T) {
 	})
 }
 
-// The hello is that of the first release.
-func TestOlderNodeGetsNoDerivedLayers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newPipeCluster(t, "a")
-		transcoded(t, c)
-		conn, err := c.at("a").dial(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		if _, err := conn.Write([]byte{1, 'b', 15: 0}); err != nil {
-			t.Fatal(err)
-		}
-		in, _, err := handshake(conn, &hello{Version: 1, Node: "b", Room: "room"})
-		for err == nil {
-			var m *message
-			if m, err = in.message(); err == nil && m.Publication != nil {
-				if got := m.Publication.Tracks; len(got) != 2 || !got[0].On || !got[1].On || got[1].RID != "" {
-					t.Errorf("got %+v, want audio and the source, both unrequested", got)
-				}
-				return
-			}
-		}
-		t.Fatal(err)
-	})
-}
-
 func TestDemandTravelsToThePublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPipeCluster(t, "a", "b", "c")

@@ -40,10 +40,10 @@ type link struct {
 	region     string // of that node
 	urgent     bool
 	redirected bool // see hello
-	derived    bool // see hello
-	cancel     context.CancelCauseFunc
-	wake       chan struct{} // capacity 1; wakes the writer
-	requests   chan *message // from the reader to the announcer
+
+	cancel   context.CancelCauseFunc
+	wake     chan struct{} // capacity 1; wakes the writer
+	requests chan *message // from the reader to the announcer
 
 	follower  *sfu.Follower
 	announced announcer

@@ -51,10 +51,9 @@ type hello struct {
 	Have  []position `json:"have,omitempty"`
 	// OnDemand means that of the current tracks only those in Have start unrequested.
 	OnDemand bool `json:"on_demand,omitempty"`
-	// Derived means that the node understands derived layers. An older one would send
-	// them to viewers that lack their codec.
+	// Derived is always set. Without it, a parent of 0.6.0 sends no derived layers.
 	Derived bool `json:"derived,omitempty"`
-	// Original means the same for an encoder's original audio.
+	// Original asks for an encoder's original audio too.
 	Original bool `json:"original,omitempty"`
 
 	Region string `json:"region,omitempty"`
@@ -117,9 +116,9 @@ type publication struct {
 	MutedAudio bool     `json:"muted_audio,omitempty"`
 	MutedVideo bool     `json:"muted_video,omitempty"`
 	HasVideo   bool     `json:"video,omitempty"`       // the publisher announced video
-	AudioCodec string   `json:"audio_codec,omitempty"` // see sfu.ClaimConfig; older nodes send neither
+	AudioCodec string   `json:"audio_codec,omitempty"` // see sfu.ClaimConfig
 	VideoCodec string   `json:"video_codec,omitempty"`
-	Payer      string   `json:"payer,omitempty"`    // see sfu.Relayed; older nodes send none
+	Payer      string   `json:"payer,omitempty"`    // see sfu.Relayed
 	Delivery   string   `json:"delivery,omitempty"` // see sfu.Offer; likewise
 	Path       []string `json:"path"`
 	Tracks     []track  `json:"tracks,omitempty"`

@@ -106,7 +106,7 @@ func (r *Relay) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	now := time.Now()
 	l := &link{
 		relay: r, conn: conn, room: h.Room, node: peer, urgent: h.Urgent, began: now, heard: now,
-		region: h.Region, redirected: h.Redirected, derived: h.Derived, draining: h.Draining,
+		region: h.Region, redirected: h.Redirected, draining: h.Draining,
 		wake: make(chan struct{}, 1), requests: make(chan *message, 16),
 	}
 	sources := r.sources(h.Room)

@@ -85,9 +85,7 @@ func (r *Relay) findParent(l *link, h *hello, children map[string]*link) *refusa
 	if reconnect || len(children) < limit {
 		return nil
 	}
-	// A parent of an older version would not pass on derived layers.
 	prefer(children, func(o *link) bool { return o.region == l.region })
-	prefer(children, func(o *link) bool { return o.derived || !l.derived })
 	return redirect(children)
 }
 

@@ -2,16 +2,14 @@ package dvrseries
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/node"
 	"github.com/sluicemedia/sluice/internal/base/clockguard"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 const (
@@ -20,99 +18,28 @@ const (
 	recordLife = MaxKeep*time.Second + 24*time.Hour
 )
 
-// Keeper adds the tombstones for orders that an older node has taken, and on the leader removes
-// the records that name nothing any more. It is safe for concurrent use.
+// Keeper removes, on the leader, the records that name nothing any more.
 type Keeper struct {
 	node  *node.Node
 	clock *clockguard.Guard
 	log   *slog.Logger
-	wake  chan struct{}
-
-	mu     sync.Mutex // guards orders
-	orders map[ID]cluster.Change
 }
 
 // NewKeeper returns a Keeper, which judges the age of records by clock.
 func NewKeeper(n *node.Node, clock *clockguard.Guard, log *slog.Logger) *Keeper {
-	return &Keeper{node: n, clock: clock, log: log, wake: make(chan struct{}, 1), orders: map[ID]cluster.Change{}}
-}
-
-// Apply receives a registry change. It does not block.
-func (k *Keeper) Apply(c cluster.Change) {
-	if c.Before == nil || c.Before.DVR == nil || c.Room != nil && c.Room.DVR != nil && c.Room.DVR.Keep >= c.Before.DVR.Keep {
-		return
-	}
-	k.mu.Lock()
-	k.orders[Current(*c.Before)] = c
-	k.mu.Unlock()
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
+	return &Keeper{node: n, clock: clock, log: log}
 }
 
 // Run maintains the records until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
-	due := time.NewTimer(0)
-	defer due.Stop()
-	for {
-		var err error
-		select {
-		case <-ctx.Done():
-			return
-		case <-k.wake:
-		case <-due.C:
-			due.Reset(keeperInterval)
-			if k.node.Leads() {
-				err = k.tidy(ctx)
-			}
+	for wait := time.Duration(0); retry.Sleep(ctx, wait) == nil; wait = keeperInterval {
+		if !k.node.Leads() {
+			continue
 		}
-		if err := errors.Join(err, k.recordOrders(ctx)); err != nil && ctx.Err() == nil {
+		if err := k.tidy(ctx); err != nil && ctx.Err() == nil {
 			k.log.Debug("the records of DVR video were not updated; retrying", "err", err)
 		}
 	}
-}
-
-func (k *Keeper) recordOrders(ctx context.Context) error {
-	k.mu.Lock()
-	orders := maps.Clone(k.orders)
-	k.mu.Unlock()
-	for id, c := range orders {
-		if err := k.recordOrder(ctx, id, c); err != nil {
-			return err
-		}
-		k.mu.Lock()
-		if k.orders[id].Index == c.Index {
-			delete(k.orders, id)
-		}
-		k.mu.Unlock()
-	}
-	return nil
-}
-
-// recordOrder writes the tombstones of a change, unless they exist.
-func (k *Keeper) recordOrder(ctx context.Context, id ID, c cluster.Change) error {
-	if err := k.node.CatchUp(ctx); err != nil {
-		return err
-	}
-	registry := k.node.Registry
-	e, _ := registry.Entry(Table, id.key())
-	if decode(e).IsDeleted() {
-		return nil
-	}
-	var after *cluster.DVR
-	if c.Room != nil && c.Room.DVR != nil {
-		// The tombstone is dated now, which is right only while the room still keeps so little.
-		after = c.Room.DVR
-		if room, _ := registry.Room(id.Room); e.Revision >= c.Index || !id.IsCurrent(room) || room.DVR.Keep != after.Keep {
-			return nil
-		}
-	}
-	w, err := Plan(registry, *c.Before, after, Intent{})
-	if err != nil {
-		return err
-	}
-	return w.putRecords(ctx)
 }
 
 // tidy removes what is older than recordLife, and corrects what is dated in the future.

@@ -93,7 +93,7 @@ type Earlier struct {
 }
 
 // Get returns the record of a series from the local state.
-func Get(registry *cluster.Node, id ID) Record {
+func Get(registry Registry, id ID) Record {
 	e, _ := registry.Entry(Table, id.key())
 	return decode(e)
 }

@@ -2,7 +2,6 @@ package dvrseries
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -22,9 +21,15 @@ type Intent struct {
 	Continues bool
 }
 
+// Registry is the part of cluster.Node that a Write uses.
+type Registry interface {
+	Entry(table, key string) (cluster.Entry, bool)
+	ChangeRoom(ctx context.Context, req cluster.Request, before cluster.Room, after *cluster.Room, entries []cluster.Entry) (cluster.Room, error)
+}
+
 // Write is a change of a room together with the records that it causes.
 type Write struct {
-	registry *cluster.Node
+	registry Registry
 	before   cluster.Room
 	intent   Intent
 	now      time.Time
@@ -33,7 +38,7 @@ type Write struct {
 
 // Plan prepares the change of a room. before has revision 0 for a new room, and after is nil if the
 // room is deleted or has no dvr. An adoption may lower after.Erased. The error is a problem.
-func Plan(registry *cluster.Node, before cluster.Room, after *cluster.DVR, intent Intent) (*Write, error) {
+func Plan(registry Registry, before cluster.Room, after *cluster.DVR, intent Intent) (*Write, error) {
 	w := &Write{registry: registry, before: before, intent: intent, now: time.Now().UTC(), records: map[ID]Record{}}
 	if before.DVR != nil {
 		for _, id := range w.seriesOfRoom() {
@@ -136,37 +141,10 @@ func (w *Write) entries() (list []cluster.Entry) {
 	return list
 }
 
-// Commit writes the room, or deletes it if after is nil, atomically with the records. While a member
-// is too old for that, the records follow in writes of their own, and a room gets no earlier series,
-// which that member would delete. It returns cluster.ErrConflict if the room has changed since Plan.
+// Commit writes the room, or deletes it if after is nil, atomically with the records. It returns
+// cluster.ErrConflict if the room has changed since Plan.
 func (w *Write) Commit(ctx context.Context, request cluster.Request, after *cluster.Room) (stored cluster.Room, err error) {
-	if w.HasRecords() {
-		stored, err = w.registry.ChangeRoom(ctx, request, w.before, after, w.entries())
-		if !errors.Is(err, cluster.ErrUpgrade) || w.intent.Continues || w.intent.AdoptBeyondKeep || len(w.intent.Adopt) > 0 {
-			return stored, err
-		}
-	}
-	switch {
-	case after == nil:
-		err = w.registry.DeleteRoom(ctx, request, w.before.Name, w.before.Revision)
-	case w.before.Revision == 0:
-		stored, err = w.registry.CreateRoom(ctx, request, *after)
-	default:
-		stored, err = w.registry.UpdateRoom(ctx, request, *after, w.before.Revision)
-	}
-	if err == nil {
-		_ = w.putRecords(ctx) // the Keeper of each node adds the tombstones that are missing
-	}
-	return stored, err
-}
-
-func (w *Write) putRecords(ctx context.Context) error {
-	for _, e := range w.entries() {
-		if _, err := w.registry.PutEntry(ctx, cluster.Request{}, e); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.registry.ChangeRoom(ctx, request, w.before, after, w.entries())
 }
 
 // EraseOrphan leaves a tombstone for a series that no room has, up to the end of its video.

@@ -120,13 +120,10 @@ func (s *Store) Forget(room string) {
 }
 
 // Save stores a room's mutes. If that fails they hold on this node, and Run retries. It does
-// nothing for an unregistered room, or while the cluster has a node that cannot store mutes.
+// nothing for an unregistered room.
 // stale is why the local registry may be outdated, or nil. Save returns it for a room that it
 // does not find, because that may have been registered.
 func (s *Store) Save(ctx context.Context, room string, stale error) error {
-	if !s.registry.Upgraded() {
-		return nil
-	}
 	if _, registered := s.registry.Room(room); !registered {
 		return stale
 	}

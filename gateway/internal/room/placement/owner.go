@@ -252,7 +252,7 @@ func (o *Owner) removeLostSessions() {
 }
 
 // reannounceAfterRejoin restores this node's sessions in remote logs after it was wrongly
-// declared dead. It runs at a sweep, which gives owners of 0.5.0 or older time to remove them first.
+// declared dead.
 func (o *Owner) reannounceAfterRejoin() {
 	previous := o.incarnation
 	o.incarnation = o.node.Registry.Self().Incarnation

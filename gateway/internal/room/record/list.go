@@ -29,8 +29,8 @@ func (s *Service) List(ctx context.Context, room, after string, limit int) (_ []
 func (s *Service) serveList(ctx context.Context, q url.Values) (any, error) {
 	_ = s.Archive.Catalog().Refresh(ctx, scanWait) // see FindLocal
 	limit, err := strconv.Atoi(q.Get("limit"))
-	if err != nil { // older nodes send no limit, and also respond with their whole list
-		return s.Archive.List(q.Get("room")), nil //nolint:nilerr // see above
+	if err != nil {
+		return nil, fmt.Errorf("list recordings for a node: %w", err)
 	}
 	return s.Archive.Page(q.Get("room"), q.Get("after"), limit), nil
 }

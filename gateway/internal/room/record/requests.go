@@ -351,11 +351,7 @@ func (q *Requests) save(ctx context.Context, r *request) (err error) {
 	if _, created := q.registry.Room(r.Latest.Room); created {
 		e.Room = r.Latest.Room
 	}
-	if q.registry.Upgraded() {
-		e.Value, err = json.Marshal(r)
-	} else {
-		err = cluster.ErrUpgrade
-	}
+	e.Value, err = json.Marshal(r)
 	if err == nil {
 		_, err = q.registry.PutEntry(ctx, cluster.Request{}, e)
 	}

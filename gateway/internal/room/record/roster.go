@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -24,7 +23,6 @@ const (
 type Roster struct {
 	registry *cluster.Node
 	node     string
-	recorded atomic.Bool // this process has recorded something
 
 	mu          sync.Mutex // guards what follows
 	silent      []string   // the members that did not answer the last query
@@ -100,18 +98,17 @@ func (r *Roster) actsFor(node string) bool {
 	return r.registry.Stats().Leader && !slices.ContainsFunc(r.registry.Members(), isAlive)
 }
 
-// sync writes or deletes this node's entry in holderTable. The first entry in any table prevents a
-// rollback, so a node that has recorded nothing since it started never writes the first one.
+// sync writes or deletes this node's entry in holderTable.
 func (r *Roster) sync(ctx context.Context, stats recording.Stats) (err error) {
 	self := r.registry.Self()
-	if self.Incarnation == 0 || !r.registry.Upgraded() {
+	if self.Incarnation == 0 {
 		return nil
 	}
 	holds := false
 	for state, count := range stats.Count {
 		holds = holds || count > 0 && state != recording.Stored && (state != recording.Failed || stats.Bytes[state] > 0)
 	}
-	if e, ok := r.registry.Entry(holderTable, r.node); holds && (r.registry.UsesTables() || r.recorded.Load()) && string(e.Value) != self.Voter {
+	if e, ok := r.registry.Entry(holderTable, r.node); holds && string(e.Value) != self.Voter {
 		_, err = r.registry.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: holderTable, Key: r.node, Value: []byte(self.Voter)})
 	} else if !holds && ok {
 		err = r.Forget(ctx, r.node)

@@ -53,7 +53,6 @@ func TestRosterRemembersFormerMembers(t *testing.T) {
 			t.Errorf("%s: got actsFor %v and %v unreachable, want %v and %v", when, a, u, acts, unreachable)
 		}
 	}
-	follower.recorded.Store(true)
 	for _, state := range []recording.State{recording.Uploading, recording.Stored, recording.Ready} {
 		must(t, follower.sync(ctx, recording.Stats{Count: map[recording.State]int64{state: 1}}))
 		if _, holds := n1.Entry(holderTable, "n2"); holds == (state == recording.Stored) {
@@ -77,24 +76,6 @@ func TestRosterRemembersFormerMembers(t *testing.T) {
 	want("no longer a member", true, "n2")
 	must(t, leader.Forget(ctx, "n2"))
 	want("given up by the operator", true)
-}
-
-func TestOldRecordingsAreRegisteredOnceRollbackHasEnded(t *testing.T) {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	n, _ := openRegistry(ctx, t, "n1")
-	r, stats := newRoster(&recording.Config{Node: "n1"}, n), recording.Stats{Count: map[recording.State]int64{recording.Ready: 1}}
-	must(t, r.sync(ctx, stats))
-	if n.UsesTables() {
-		t.Error("a node that has only started prevents a rollback")
-	}
-	_, err := n.PutEntry(ctx, cluster.Request{}, cluster.Entry{Table: "other", Key: "key"})
-	must(t, err)
-	must(t, r.sync(ctx, stats))
-	if _, ok := n.Entry(holderTable, "n1"); !ok {
-		t.Error("the node is not registered as a holder")
-	}
 }
 
 func TestOnlyNewlySilentMembersOutdateTheCatalog(t *testing.T) {

@@ -4,8 +4,7 @@
 //
 // It keeps two things in the registry: the manual recordings in progress, so that they resume after a
 // restart or on a room's next owner, and the nodes that hold recordings, so that these are not reported as gone.
-// Recording never depends on the registry. A write that fails for lack of a leader, or because an
-// older node is a member, is repeated by Run.
+// Recording never depends on the registry. A write that fails for lack of a leader is repeated by Run.
 package record
 
 import (
@@ -112,10 +111,7 @@ func (s *Service) URL(id string) string { return s.baseURL() + "/v1/recordings/"
 func (s *Service) CompositeURL(id string) string { return s.URL(id) + "/composite" }
 
 // SharesByDefault reports whether a new recording is shared unless its request says otherwise.
-func (s *Service) SharesByDefault() bool { return s.shareByDefault && s.CheckSharing() == nil }
-
-// CheckSharing returns cluster.ErrUpgrade until every member can take over a shared recording.
-func (s *Service) CheckSharing() error { return share.CheckUpgraded(s.node.Registry.Members()) }
+func (s *Service) SharesByDefault() bool { return s.shareByDefault }
 
 // Apply receives a registry change. It does not block.
 func (s *Service) Apply(c cluster.Change) {
@@ -137,9 +133,6 @@ func (s *Service) AwaitRecorders(ctx context.Context, room string, started bool)
 }
 
 func (s *Service) recordingChanged(m recording.Manifest) {
-	if m.State == recording.Recording || m.State == recording.Finishing {
-		s.Roster.recorded.Store(true)
-	}
 	if m.State == recording.Finishing {
 		s.Requests.noteEnd(m)
 	}

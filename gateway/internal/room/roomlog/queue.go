@@ -36,7 +36,7 @@ type queuedEvent struct {
 type batch struct {
 	Room   string        `json:"room"`
 	Events []queuedEvent `json:"events"`
-	// Node and Incarnation identify the sender. Releases up to 0.5.0 omit them.
+	// Node and Incarnation identify the sender.
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 }

@@ -28,7 +28,7 @@ type Session struct {
 	Cause       *string      `json:"cause"`
 	Advice      *advice      `json:"advice"` // null for a healthy session
 	Since       httpx.Time   `json:"since"`
-	Protocol    string       `json:"protocol,omitempty"` // missing from older nodes
+	Protocol    string       `json:"protocol"`
 	Transport   string       `json:"transport"`
 	Node        string       `json:"node"`
 	Tracks      []Track      `json:"tracks"`

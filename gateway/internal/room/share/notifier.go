@@ -21,25 +21,13 @@ import (
 )
 
 const (
-	// registryVersion is the first version whose nodes keep a recording's participants.
-	registryVersion = 4
-	retryInterval   = 3 * time.Second
+	retryInterval = 3 * time.Second
 	// flushTimeout limits how long a stopping node waits for its last notices.
 	flushTimeout = 2 * time.Second
 	// notifiedFile marks the directory of a recording whose participants have been told. The
 	// registry cannot say that, because it drops notices when it is full.
 	notifiedFile = "notified"
 )
-
-// CheckUpgraded returns cluster.ErrUpgrade until every member can take over a shared recording.
-func CheckUpgraded(members []cluster.Member) error {
-	for _, m := range members {
-		if m.Version < registryVersion {
-			return fmt.Errorf("%w: node %s cannot share recordings", cluster.ErrUpgrade, m.Node)
-		}
-	}
-	return nil
-}
 
 // Notifier writes the notices of this node's shared recordings, and deletes notices and links with their
 // recordings. It repeats a write that fails, also after a restart.

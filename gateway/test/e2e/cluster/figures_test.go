@@ -51,9 +51,5 @@ func TestE2EClusterRollingRestartFigures(t *testing.T) {
 }
 
 func TestE2EClusterUpgradeFigures(t *testing.T) {
-	realtime.AtMost(t, "frames that viewers miss in an upgrade", testUpgrade(t, harness.LastRelease), 0)
-}
-
-func TestE2ERegionsWithTheFirstReleaseFigures(t *testing.T) {
-	realtime.AtMost(t, "longest pause in a cluster with the first release", relayWithTheFirstRelease(t), time.Second)
+	realtime.AtMost(t, "frames that viewers miss in an upgrade", testUpgrade(t), 0)
 }

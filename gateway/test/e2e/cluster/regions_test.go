@@ -157,40 +157,6 @@ func TestE2ERegionHeads(t *testing.T) {
 	}
 }
 
-// TestE2ERegionsWithTheFirstRelease relays rooms from and to a node that knows no regions.
-func TestE2ERegionsWithTheFirstRelease(t *testing.T) { relayWithTheFirstRelease(t) }
-
-// relayWithTheFirstRelease returns the longest pause of a viewer.
-func relayWithTheFirstRelease(t *testing.T) (pause time.Duration) {
-	t.Helper()
-	regions := map[string]string{"n2": "eu", "n3": "us", "n4": "us"}
-	current := gatewaytest.Build(t)
-	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Nodes: 1, Program: harness.BuildRelease(t, harness.FirstRelease), Flags: []string{"--relay", "always", "--relay-fanout", "1"}, NodeFlags: regionFlags(regions),
-	})
-	for range regions {
-		n := c.Add()
-		n.Program = current
-		n.Start()
-		n.WaitReady(harness.JoinLimit)
-	}
-	machine := realtime.Watch(t)
-	for _, owner := range c.Nodes[:2] {
-		r := startRegionalRoom(t, c, regions, owner)
-		for _, n := range c.Nodes {
-			r.play(n.URL)
-		}
-		r.head("us", "")
-		w := harness.AwaitPlayback(t, time.Now(), r.viewers)
-		wantAllFrames(t, machine, "the owner is "+owner.Name, w)
-		pause = max(pause, w.Pause)
-		if got := r.sessionsIn("us"); got != 2 {
-			machine.Errorf("got %d sessions in the region us, want 2", got)
-		}
-	}
-	return pause
-}
-
 // A viewer behind its region's head lacks the source's codec. It starts the owner's
 // transcoder, and only the layer that it selects enters the region.
 func TestE2ERegionTranscode(t *testing.T) {

@@ -5,36 +5,35 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/gateway/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/realtime"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 // TestE2EClusterUpgrade replaces the nodes of the last release one at a time, while
 // rooms are published, played and recorded.
-func TestE2EClusterUpgrade(t *testing.T) { testUpgrade(t, harness.LastRelease) }
+func TestE2EClusterUpgrade(t *testing.T) { testUpgrade(t) }
 
 // testUpgrade returns the number of frames that viewers have missed.
-func testUpgrade(t *testing.T, release string) (missing int) {
+func testUpgrade(t *testing.T) (missing int) {
 	t.Helper()
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Program: harness.BuildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, drainFlags),
+		Program: harness.BuildRelease(t, harness.LastRelease), Flags: slices.Concat(harness.RecordFlags, drainFlags),
 	})
 	audiences, clients := startLiveRooms(t, c, 3, 3)
 	camera := &recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Large)}
 	microphone := &recordingtest.Sender{Clip: recordingtest.Audio(t, "opus")}
 	gatewaytest.PublishClips(t, harness.RecordRoom(t, c.Balancer.URL, "demo"), gatewaytest.Way{HTTP: c.HTTP()}, camera, microphone)
 	harness.AwaitRecording(t, c.Balancer.URL, "demo", recording.Recording)
-	checkHLS := func() {}
-	if release != harness.FirstRelease {
-		checkHLS = watchHLS(t, c)
-	}
+	checkHLS := watchHLS(t, c)
 	machine := realtime.Watch(t)
 
 	start := time.Now()
@@ -60,6 +59,34 @@ func testUpgrade(t *testing.T, release string) (missing int) {
 		machine.Errorf("got %d recorded frames, want at least %d", part.Tracks[0].Frames, sent-6)
 	}
 	return playback.Missing
+}
+
+// TestE2EOlderReleaseIsRefused tries to upgrade a cluster of 0.4.0 node by node, and then follows the advice.
+func TestE2EOlderReleaseIsRefused(t *testing.T) {
+	current := gatewaytest.Build(t)
+	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Program: harness.BuildRelease(t, harness.FourthRelease)})
+	first := c.Nodes[0]
+	harness.Request(t, 201, "POST", first.URL+"/v1/rooms", `{"name":"before"}`)
+	first.Kill()
+	first.Program = current
+	first.Start()
+	testwait.Eventually(t, "the upgrade step is logged", func() bool {
+		return strings.Contains(strings.Join(first.Output(), "\n"), "stop all nodes first")
+	})
+	if first.Ready(t.Context()) {
+		t.Error("the node has joined the older ones")
+	}
+	for _, n := range c.Nodes[1:] {
+		n.Kill()
+	}
+	for _, n := range c.Nodes[1:] {
+		n.Program = current
+		n.Start()
+	}
+	for _, n := range c.Nodes {
+		n.WaitReady(harness.JoinLimit)
+	}
+	harness.Request(t, 200, "PATCH", first.URL+"/v1/rooms/before", `{"title":"After"}`)
 }
 
 // watchHLS plays the room "demo" by HLS in Chromium. The returned function checks that the

@@ -15,13 +15,10 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
-// The commits of the releases. A control runs the last one.
+// The commits of releases that tests run. A control runs the last one.
 const (
-	FirstRelease  = "77cc350"
-	SecondRelease = "15cfd28b"
 	ThirdRelease  = "5ba011f2"
 	FourthRelease = "ed8f56ca"
-	FifthRelease  = "5956c6bd"
 	LastRelease   = "e2c85941"
 )
 

@@ -93,42 +93,6 @@ func TestE2EStoredVideoLastsUntilItIsDeleted(t *testing.T) {
 	testwait.Eventually(t, "the bucket is empty", func() bool { return len(s3.Objects()) == 0 })
 }
 
-// TestE2EOrdersInAMixedCluster deletes a room on a node of each release, while the registry cannot
-// write a tombstone together with the change.
-func TestE2EOrdersInAMixedCluster(t *testing.T) {
-	data := t.TempDir()
-	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Program: harness.BuildRelease(t, firstDVRRelease), Flags: []string{"--ffmpeg", "off", "--record-min-free", "0"},
-		Data: func(node string) string { return filepath.Join(data, node) },
-	})
-	released, current := c.Nodes[0], c.Nodes[1]
-	current.Program = gatewaytest.Build(t)
-	current.Kill()
-	current.Start()
-	current.WaitReady(harness.JoinLimit)
-	c.Leader()
-	for _, owner := range []*gatewaytest.Member{released, current} {
-		name := "on-" + owner.Name
-		hasChunks := func() bool {
-			files, err := filepath.Glob(filepath.Join(data, owner.Name, "dvr", name+".*", "*", "*.index"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return len(files) > 0
-		}
-		harness.Request(t, http.StatusCreated, "POST", owner.URL+"/v1/rooms", `{"name":"`+name+`",`+withDVR+`}`)
-		publisher := gatewaytest.PublishClips(t, owner.URL+"/whip/"+name, gatewaytest.Way{HTTP: c.HTTP()}, fixture.NumberedVideo(0))
-		testwait.Eventually(t, "video is listed", func() bool {
-			return strings.Contains(harness.FetchText(t, owner.URL+"/v1/rooms/"+name+"/dvr"), `"from"`)
-		})
-		harness.Request(t, http.StatusOK, "PATCH", owner.URL+"/v1/rooms/"+name, `{"locked":true}`) // that closes the chunk
-		testwait.Eventually(t, "a chunk is closed", hasChunks)
-		publisher.Close()
-		harness.Request(t, http.StatusNoContent, "DELETE", owner.URL+"/v1/rooms/"+name, "")
-		testwait.Eventually(t, "the video of "+name+" is deleted", func() bool { return !hasChunks() })
-	}
-}
-
 func refuse(op storetest.Op) func(storetest.Request) storetest.Fault {
 	return func(r storetest.Request) storetest.Fault {
 		if r.Op == op {

@@ -161,7 +161,7 @@ export class Direct extends EventTarget {
       body: JSON.stringify(report),
       signal: AbortSignal.timeout(REPORT_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
     }).catch(() => null);
-    // The room may have been changed, or moved to an older node, while the event stream was down.
+    // The room may have been changed or deleted while the event stream was down.
     const isOff = response && (response.status === 404 || (response.status === 409 && (await problemOf(response)).problem === 'direct-off'));
     if (isOff && plan === this.plan) this.#setPlan(OFF); // a newer plan may have overtaken the response
     return response?.ok ?? false;

@@ -126,7 +126,7 @@ export class Reporter {
         method: 'POST', body: JSON.stringify(report), keepalive: true,
         signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
       });
-      if (response.status === 404 || response.status === 405) this.#stop(); // an older node, or the session has ended
+      if (response.status === 404) this.#stop(); // the session has ended
       const { interval_ms: interval } = await response.json();
       if (!response.ok) this.#interval = QUIET_MS;
       else if (interval > 0) [this.#interval, this.#accepted] = [interval, { any: true, playedMs, frozenMs }];

@@ -203,7 +203,7 @@ export class Membership extends EventTarget {
     this.token = joined.token ?? '';
     trackToken(this);
     this.identity = joined.identity ?? this.#body.identity;
-    this.grants = joined.grants ?? ['publish', 'subscribe']; // older nodes do not report them
+    this.grants = joined.grants;
     this.whip = sameOriginURL(joined.whip, this.#base);
     this.events = sameOriginURL(joined.events, this.#base);
     this.iceServers = Array.isArray(joined.ice_servers) ? joined.ice_servers : [];

@@ -155,7 +155,7 @@ export class Phone extends EventTarget {
       const listed = new Set(data.calls.map(({ id }) => id));
       for (const call of this.#calls.values()) if (isOpen(call) && !listed.has(call.id)) this.#refresh(call);
       for (const call of data.calls) this.#update(call);
-      this.#setRecordings(data.recordings ?? []); // an older node has none
+      this.#setRecordings(data.recordings);
     }
     if (type === 'snapshot' || type === 'presence.changed') {
       for (const { identity, online } of type === 'snapshot' ? data.presence : [data]) this.#online.set(identity, online);

@@ -35,7 +35,7 @@ type handoverState struct {
 	HoldBack        time.Duration
 	Position        time.Duration // the end of the last segment
 	Date            time.Time     // of Position
-	LastLive        time.Duration // when the room last had a program; 0 from an older node
+	LastLive        time.Duration // when the room last had a program
 	Sequence        int
 	Discontinuities int
 	Renditions      []*rendition
