@@ -14,7 +14,7 @@ info:
     proxy's clients on other machines (docs/access.md). A 403 `insufficient-scope` names the missing
     grant.
 
-    JSON bodies may be UTF-8, UTF-16 or UTF-32, with or without a byte order mark. Invalid characters and unpaired surrogates
+    JSON bodies may be UTF-8, or UTF-16 with a byte order mark. Invalid characters and unpaired surrogates
     return 400. Besides `application/json`, a JSON body may be sent as `application/x-www-form-urlencoded` (`curl -d`), and under
     `/v1` also as `text/plain` or without a content type.
 

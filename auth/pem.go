@@ -30,8 +30,8 @@ const (
 const pemBegin = "-----BEGIN "
 
 // ParseKeys reads a key file: one or several PEM blocks, public or private keys (RSA, ECDSA on
-// P-256, Ed25519), or else a secret. PEM may be in UTF-8, UTF-16 or UTF-32. A public key in another
-// known form is refused, because anyone could sign tokens if it were used as a secret.
+// P-256, Ed25519), or else a secret. A public key in another
+// usual form is refused, because anyone could sign tokens if it were used as a secret.
 //
 // The secret that signs is the file's exact content, without its final line ending. If
 // the file's text differs from that, by its encoding, comments, quotes or white space,
@@ -49,7 +49,7 @@ func ParseKeys(file []byte) (*Keys, error) {
 var errEncodedKey = errors.New("this is an encoded or wrapped key, which cannot be an HMAC secret: save it as plain PEM, with its BEGIN and END lines")
 
 func parseSecret(file []byte) (*Keys, error) {
-	if err := checkNotKeyFile(file); err != nil {
+	if err := cmp.Or(checkNotKeyFile(file), text.CheckSecret(file)); err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
 	secret := bytes.TrimSuffix(bytes.TrimSuffix(file, []byte("\n")), []byte("\r"))
@@ -63,7 +63,7 @@ func parseSecret(file []byte) (*Keys, error) {
 	plain, isText := text.Secret(file)
 	switch {
 	case !isText || plain == string(secret):
-	case containsKey([]byte(plain), maxEncodings): // comments between its lines hid the key
+	case containsKey([]byte(plain)): // comments between its lines hid the key
 		return nil, fmt.Errorf("auth: %w", errEncodedKey)
 	case len(plain) < minSecret || checkNotKeyFile([]byte(plain)) != nil:
 		k.warning = fmt.Sprintf("the file has no secret of %d bytes apart from its comments, quotes, white space and encoding, so these count as part of the secret", minSecret)
@@ -122,7 +122,7 @@ func checkNotKeyFile(file []byte) error {
 	if containsBinaryKey(file) {
 		return errors.New("this is a binary public key: convert it to PEM with `openssl pkey -pubin -inform DER`")
 	}
-	if containsKey(file, maxEncodings) {
+	if containsKey(file) {
 		return errEncodedKey
 	}
 	return nil

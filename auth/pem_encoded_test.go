@@ -1,18 +1,11 @@
 package auth_test
 
 import (
-	"bytes"
-	"compress/gzip"
 	"crypto/rsa"
 	"crypto/x509"
-	"encoding/base32"
 	"encoding/base64"
-	"encoding/hex"
 	"encoding/pem"
-	"fmt"
-	"math/big"
 	"math/rand/v2"
-	"net/url"
 	"strconv"
 	"strings"
 	"testing"
@@ -41,23 +34,10 @@ var textEncodings = map[string]func(string) string{
 func toBase64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
 var wrappings = map[string]func(string) string{
-	"base64":       toBase64,
-	"base64 twice": func(s string) string { return toBase64(toBase64(s)) },
-	"base64url":    func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) },
-	"base32":       func(s string) string { return base32.StdEncoding.EncodeToString([]byte(s)) },
-	"hex":          func(s string) string { return hex.EncodeToString([]byte(s)) },
-	"C array":      func(s string) string { return fmt.Sprintf("% #x", s) },
-	"variable":     func(s string) string { return "export JWT_KEY='" + toBase64(s) + "'" },
-	"JSON":         func(s string) string { return `{"public_key":"` + strings.ReplaceAll(toBase64(s), "/", `\/`) + `"}` },
-	"quoted":       strconv.QuoteToASCII,
-	"URL":          url.QueryEscape,
-	"gzip": func(s string) string {
-		var b bytes.Buffer
-		w := gzip.NewWriter(&b)
-		_, _ = w.Write([]byte(s)) // a buffer does not fail
-		w.Close()
-		return toBase64(b.String())
-	},
+	"base64":    toBase64,
+	"base64url": func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) },
+	"variable":  func(s string) string { return "export JWT_KEY='" + toBase64(s) + "'" },
+	"JSON":      func(s string) string { return `{"public_key":"` + strings.ReplaceAll(toBase64(s), "/", `\/`) + `"}` },
 }
 
 func TestPEMInUnicodeEncodings(t *testing.T) {
@@ -92,11 +72,11 @@ func TestPublicKeyIsNeverASecret(t *testing.T) {
 		forms[alg+" PEM"] = text
 		forms[alg+" PEM with typographic dashes"] = strings.ReplaceAll(text, "--", "—")
 		forms[alg+" PEM body"] = strings.Split(text, "-----")[2]
+		forms[alg+" PEM in a string"] = strconv.Quote(text)
+		forms[alg+" PEM body in a string"] = strconv.Quote(strings.Split(text, "-----")[2])
 		forms[alg+" DER"] = string(der.Bytes)
 		forms[alg+" SSH"] = "# comment\n" + string(ssh.MarshalAuthorizedKey(sshKey))
 	}
-	modulus := new(big.Int).SetBytes([]byte(strings.Repeat("\xff%41&lt;", 32)))
-	forms["PKCS #1 with the escapes of URLs and HTML"] = string(x509.MarshalPKCS1PublicKey(&rsa.PublicKey{N: modulus, E: 65537}))
 	forms["P-256 point"] = forms["ES256 DER"][26:]
 	check := func(name, file string) {
 		if k, err := auth.ParseKeys([]byte(file)); err == nil && k.CanMint() {
@@ -107,6 +87,9 @@ func TestPublicKeyIsNeverASecret(t *testing.T) {
 	for form, text := range forms {
 		check(form, text)
 		for wrapping, wrap := range wrappings {
+			if strings.Contains(form, "PEM body") { // it is Base64 already
+				break
+			}
 			check(form+", "+wrapping, wrap(text))
 			check(form+", "+wrapping+", UTF-16", textEncodings["UTF-16LE"](wrap(text)))
 		}
@@ -116,8 +99,12 @@ func TestPublicKeyIsNeverASecret(t *testing.T) {
 func TestSecretsAreUsedByteForByte(t *testing.T) {
 	t.Parallel()
 	files := []string{"begin with a public key, they said; I chose a passphrase", strings.Repeat("0", 64)}
-	for _, encode := range textEncodings {
-		files = append(files, encode(secret))
+	for name, encode := range textEncodings {
+		if name != "UTF-32BE" && name != "UTF-16LE without BOM" {
+			files = append(files, encode(secret))
+		} else if _, err := auth.ParseKeys([]byte(encode(secret))); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+			t.Errorf("%s: got %v, want the advice to save it as UTF-8", name, err)
+		}
 	}
 	for _, alg := range []string{"RS256", "ES256", "EdDSA"} { // the body of a private key is secret
 		files = append(files, strings.Split(privatePEM(t, signers()[alg]), "-----")[2])

@@ -29,7 +29,7 @@ func checkSettings(t *testing.T, settings map[string]any) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := gateway.CheckFile(file); err != nil {
+	if _, err := gateway.LoadFile(file); err != nil {
 		t.Errorf("a node refuses these settings: %v\n%s", err, text)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 )
 
 // Sample returns a configuration file with every setting commented out.
@@ -60,7 +60,7 @@ or the audience check: that needs a restart.
 
 | file | limit |
 |---|---|
-| configuration | 1 MiB; 512 keys and levels of nesting, 4 KiB of keys, 32,768 YAML tokens, 131,072 punctuation characters |
+| configuration | 1 MiB; 10,000 levels of nesting |
 | JWT key, cluster join token, token file of a command | 64 KiB |
 | certificates and their keys, static tokens, webhook secrets, ICE servers | 8 MiB |
 
@@ -106,11 +106,7 @@ func quoteYAML(text string) string {
 	if err != nil { // marshaling a string cannot fail
 		return `""`
 	}
-	quoted := strings.TrimSpace(string(out))
-	if strings.HasPrefix(text, "!") { // without quotes, YAML would read a tag
-		return quoted
-	}
-	return strings.Trim(quoted, `"`)
+	return strings.TrimSpace(string(out))
 }
 
 func wrap(text string, width int) []string {

@@ -44,7 +44,7 @@ func TestSampleMatchesDefaults(t *testing.T) {
 	if err := os.WriteFile(path, []byte(sample), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := gateway.CheckFile(path); err != nil {
+	if _, err := gateway.LoadFile(path); err != nil {
 		t.Errorf("config check refuses config sample: %v", err)
 	}
 }

@@ -95,7 +95,7 @@ func (c *Config) srtPassphrase() (string, error) {
 	data, err := bounded.ReadFile(c.SRTPassphraseFile, bounded.MaxKey)
 	passphrase, _ := text.Secret(data) // "" for a binary file
 	if err == nil && (len(passphrase) < 10 || len(passphrase) > 79 || strings.Contains(passphrase, "\n")) {
-		err = fmt.Errorf("%s: want one line of text with 10 to 79 bytes", c.SRTPassphraseFile)
+		err = fmt.Errorf("%s: want one line of UTF-8 text with 10 to 79 bytes", c.SRTPassphraseFile)
 	}
 	return passphrase, settingError("srt-passphrase-file", err)
 }

@@ -211,7 +211,7 @@ func TestParseFileRefuses(t *testing.T) {
 	}
 }
 
-func TestCheckFile(t *testing.T) {
+func TestLoadFile(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"unsafe.yaml": "http: 0.0.0.0:80\n",
@@ -221,11 +221,11 @@ func TestCheckFile(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := gateway.CheckFile(path); err == nil || !strings.Contains(err.Error(), name) {
+		if _, err := gateway.LoadFile(path); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: got %v, want an error that names the file", name, err)
 		}
 	}
-	if err := gateway.CheckFile(filepath.Join(dir, "missing.yaml")); err == nil {
+	if _, err := gateway.LoadFile(filepath.Join(dir, "missing.yaml")); err == nil {
 		t.Error("got no error for a missing file")
 	}
 }

@@ -1,20 +1,13 @@
 package gateway
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/parser"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/sluicemedia/sluice/internal/base/bounded"
 	"github.com/sluicemedia/sluice/internal/base/printable"
@@ -25,13 +18,6 @@ import (
 type configFile struct {
 	values map[string]string // by setting name, in flag syntax
 	lines  map[string]int    // line numbers by setting name
-}
-
-// CheckFile validates a configuration file on its own, without flags or environment.
-// Errors include line numbers.
-func CheckFile(path string) error {
-	_, err := LoadFile(path)
-	return err
 }
 
 // LoadFile parses a configuration file and validates it with [Config.Check]. It ignores
@@ -65,25 +51,10 @@ func readConfigFile(path string) (configFile, error) {
 	return parseFile(path, data)
 }
 
-// yamlIndent matches the indentation of a line, including a key and the space after it.
-// Text pasted from a web page or indented with tabs has characters there that YAML
-// rejects.
-var yamlIndent = regexp.MustCompile(`(?m)^[\t\p{Zs}\p{Cf}]*(?:(?:[\w-]+\p{Zs}*:|-)[\t\p{Zs}]+)?`)
+// maxFileErrors limits the faulty keys that are explained, which is slow.
+const maxFileErrors = 100
 
-func normalizeSpaces(indent string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case unicode.IsSpace(r):
-			return ' '
-		case unicode.Is(unicode.Cf, r):
-			return -1
-		default:
-			return r
-		}
-	}, indent)
-}
-
-// parseFile parses a configuration file and returns all its errors, each prefixed with
+// parseFile parses a configuration file and returns its errors, each prefixed with
 // path:line.
 func parseFile(path string, data []byte) (configFile, error) {
 	file := configFile{values: map[string]string{}, lines: map[string]int{}}
@@ -91,31 +62,33 @@ func parseFile(path string, data []byte) (configFile, error) {
 	if at, ok := errors.AsType[*text.LineError](err); ok {
 		return file, fmt.Errorf("%s:%d: %w", path, at.Line, at.Err)
 	}
-	tokens, err := tokenizeYAML(path, []byte(yamlIndent.ReplaceAllStringFunc(content, normalizeSpaces)))
-	if err != nil {
-		return file, err
-	}
-	parsed, err := parser.Parse(tokens, 0)
-	if err != nil {
-		return file, syntaxError(path, tokens, err)
+	var docs []yaml.Node
+	if err := yaml.Load([]byte(strings.ToValidUTF8(content, "\ufffd")), &docs, yaml.WithAllDocuments()); err != nil {
+		return file, syntaxError(path, err)
 	}
 	var errs []error
-	for _, doc := range parsed.Docs {
-		pairs, err := topLevel(doc.Body)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: %w", path, lineOf(doc.Body), err))
+	for _, doc := range docs {
+		body := doc.Content[0]
+		if body.Kind != yaml.MappingNode {
+			if !isNull(body) {
+				errs = append(errs, fmt.Errorf("%s:%d: want lines of the form key: value", path, body.Line))
+			}
+			continue
 		}
-		for _, pair := range pairs {
-			key := pair.Key.GetToken().Value
-			if err := file.add(key, pair); err != nil {
-				errs = append(errs, fmt.Errorf("%s:%d: %s: %w", path, lineOf(pair.Key), printable.String(key), err))
+		for pair := range slices.Chunk(body.Content, 2) {
+			key := pair[0]
+			if err := file.add(key.Value, key.Line, pair[1]); err != nil {
+				errs = append(errs, fmt.Errorf("%s:%d: %s: %w", path, key.Line, printable.String(key.Value), err))
+			}
+			if len(errs) >= maxFileErrors {
+				return file, errors.Join(errs...)
 			}
 		}
 	}
 	return file, errors.Join(errs...)
 }
 
-func (f configFile) add(key string, pair *ast.MappingValueNode) error {
+func (f configFile) add(key string, line int, node *yaml.Node) error {
 	all := options()
 	i := slices.IndexFunc(all, func(o option) bool { return o.name == key })
 	switch {
@@ -126,11 +99,11 @@ func (f configFile) add(key string, pair *ast.MappingValueNode) error {
 	case f.lines[key] > 0:
 		return fmt.Errorf("is already set on line %d", f.lines[key])
 	}
-	f.lines[key] = lineOf(pair.Key)
-	if pair.Value.Type() == ast.NullType && isList(key) { // all its items are commented out
+	f.lines[key] = line
+	if isNull(node) && isList(key) { // all its items are commented out
 		return nil
 	}
-	value, err := scalarOrList(pair.Value)
+	value, err := scalarOrList(node)
 	if err != nil {
 		return err
 	}
@@ -145,71 +118,47 @@ func (f configFile) add(key string, pair *ast.MappingValueNode) error {
 // as * and !docker* parse as those.
 var errNeedsQuotes = errors.New("write a value that begins with * or ! in quotes")
 
-func syntaxError(path string, tokens token.Tokens, err error) error {
-	if i := slices.IndexFunc(tokens, func(t *token.Token) bool { return t.Type == token.AliasType }); i >= 0 {
-		return fmt.Errorf("%s:%d: %w", path, tokens[i].Position.Line, errNeedsQuotes)
-	}
-	var yamlErr yaml.Error
-	if errors.As(err, &yamlErr) && yamlErr.GetToken() != nil {
-		return fmt.Errorf("%s:%d: %s", path, yamlErr.GetToken().Position.Line, yamlErr.GetMessage())
-	}
-	return fmt.Errorf("%s: not YAML: %w", path, err)
-}
-
-func topLevel(body ast.Node) ([]*ast.MappingValueNode, error) {
-	switch n := body.(type) {
-	case nil:
-		return nil, nil // empty, or comments only
-	case *ast.CommentGroupNode, *ast.NullNode:
-		return nil, nil
-	case *ast.MappingNode:
-		return n.Values, nil
-	case *ast.MappingValueNode:
-		return []*ast.MappingValueNode{n}, nil
+func syntaxError(path string, err error) error {
+	e, ok := errors.AsType[*yaml.LoadError](err)
+	switch {
+	case !ok:
+		return fmt.Errorf("%s: not YAML: %w", path, err)
+	case strings.Contains(e.ContextMsg, "alias") || strings.Contains(e.Message, "anchor"):
+		return fmt.Errorf("%s:%d: %w", path, e.Mark.Line, errNeedsQuotes)
 	default:
-		return nil, errors.New("want lines of the form key: value")
+		return fmt.Errorf("%s:%d: %s", path, e.Mark.Line, strings.TrimSpace(e.Message+" "+e.ContextMsg))
 	}
 }
 
-func lineOf(n ast.Node) int {
-	if n == nil || n.GetToken() == nil || n.GetToken().Position == nil {
-		return 1
-	}
-	return n.GetToken().Position.Line
-}
+func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
 // scalarOrList converts a YAML value to flag syntax, joining list items with commas.
-func scalarOrList(value ast.Node) (string, error) {
-	switch n := value.(type) {
-	case *ast.StringNode:
-		return n.Value, nil
-	case *ast.LiteralNode:
-		if value := strings.TrimSpace(n.Value.Value); value != "" {
-			return value, nil
-		}
-		return "", errors.New("has no value")
-	case *ast.BoolNode, *ast.IntegerNode, *ast.FloatNode:
-		return n.GetToken().Value, nil
-	case *ast.SequenceNode:
-		items := make([]string, 0, len(n.Values))
-		for _, item := range n.Values {
-			if _, nested := item.(*ast.SequenceNode); nested {
-				return "", errors.New("nested lists are not allowed")
-			}
-			text, err := scalarOrList(item)
-			if err != nil {
-				return "", err
-			}
-			items = append(items, text)
-		}
-		return strings.Join(items, ","), nil
-	case *ast.NullNode:
-		return "", errors.New("has no value")
-	case *ast.AliasNode, *ast.TagNode:
+func scalarOrList(n *yaml.Node) (string, error) {
+	isBlock := n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0
+	switch {
+	case n.Kind == yaml.AliasNode || n.Style&yaml.TaggedStyle != 0:
 		return "", errNeedsQuotes
-	default:
+	case n.Kind == yaml.MappingNode || n.Anchor != "":
 		return "", errors.New("want a plain value or a list of them")
+	case isNull(n) || isBlock && strings.TrimSpace(n.Value) == "":
+		return "", errors.New("has no value")
+	case isBlock:
+		return strings.TrimSpace(n.Value), nil
+	case n.Kind == yaml.ScalarNode:
+		return n.Value, nil
 	}
+	var items []string
+	for _, item := range n.Content {
+		if item.Kind == yaml.SequenceNode {
+			return "", errors.New("nested lists are not allowed")
+		}
+		text, err := scalarOrList(item)
+		if err != nil {
+			return "", err
+		}
+		items = append(items, text)
+	}
+	return strings.Join(items, ","), nil
 }
 
 // didYouMean returns a suggestion to append to the error for an unknown key, or "". The
@@ -223,68 +172,4 @@ func didYouMean(key string) string {
 		return "; did you mean " + closest + "?"
 	}
 	return ""
-}
-
-// Limits on the structure of a configuration file. The YAML parser stores the
-// full path of every node, so its memory grows with the number of nodes times
-// the depth and key length. A valid file is a flat map, far below these limits.
-const (
-	maxYAMLPunctuation = 128 << 10 // limits the lexer, which runs before tokens can be counted
-	maxYAMLTokens      = 32 << 10
-	maxYAMLStructure   = 512 // keys, collections, documents, anchors and tags
-	maxYAMLKeyBytes    = 4 << 10
-)
-
-// tokenizeYAML tokenizes a configuration file. It returns an error if the file exceeds
-// the limits above.
-func tokenizeYAML(path string, text []byte) (token.Tokens, error) {
-	exceeded := func(line, limit int, what string) error {
-		return fmt.Errorf("%s:%d: more than %d %s: want a few lines of the form key: value", path, line, limit, what)
-	}
-	var punctuation, structure, keyBytes int
-	for i, b := range text {
-		if strings.IndexByte(`[]{},:-?&*!|>#%"'`, b) < 0 {
-			continue
-		}
-		punctuation++
-		if punctuation > maxYAMLPunctuation {
-			return nil, exceeded(bytes.Count(text[:i], []byte("\n"))+1, maxYAMLPunctuation, "punctuation characters")
-		}
-	}
-	tokens := lexer.Tokenize(string(text))
-	previous, inExplicitKey := &token.Token{}, false
-	for i, t := range tokens {
-		switch t.Type {
-		case token.CommentType:
-			continue
-		case token.MappingKeyType:
-			structure++
-			inExplicitKey = true
-		case token.MappingValueType:
-			structure++
-			keyBytes += len(previous.Value)
-			inExplicitKey = false
-		case token.SequenceEntryType:
-			if previous.Type == token.SequenceEntryType { // a nested list
-				structure++
-			}
-		case token.SequenceStartType, token.MappingStartType, token.AnchorType, token.AliasType, token.TagType,
-			token.DocumentHeaderType, token.DocumentEndType:
-			structure++
-		default:
-			if inExplicitKey {
-				keyBytes += len(t.Value)
-			}
-		}
-		previous = t
-		switch {
-		case structure > maxYAMLStructure:
-			return nil, exceeded(t.Position.Line, maxYAMLStructure, "keys and levels of nesting")
-		case keyBytes > maxYAMLKeyBytes:
-			return nil, exceeded(t.Position.Line, maxYAMLKeyBytes, "bytes of keys")
-		case i >= maxYAMLTokens:
-			return nil, exceeded(t.Position.Line, maxYAMLTokens, "YAML tokens")
-		}
-	}
-	return tokens, nil
 }

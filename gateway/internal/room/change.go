@@ -38,23 +38,23 @@ const (
 type Change struct {
 	Name            jsonbody.Field[string]   `json:"name"` // for the caller; Service ignores it
 	Wait            jsonbody.Field[bool]     `json:"wait"`
-	Conflict        jsonbody.Field[string]   `json:"conflict" want:"\"reject\" or \"replace\""`
+	Conflict        jsonbody.Field[string]   `json:"conflict"`
 	MaxPublications jsonbody.Field[int]      `json:"max_publications"`
 	MaxViewers      jsonbody.Field[int]      `json:"max_viewers"`
 	History         jsonbody.Field[int]      `json:"history"`
 	Password        jsonbody.Field[string]   `json:"password"`
 	Members         jsonbody.Field[[]string] `json:"members"`
-	Record          jsonbody.Field[string]   `json:"record" want:"\"off\" or \"auto\""`
+	Record          jsonbody.Field[string]   `json:"record"`
 	Program         jsonbody.Field[string]   `json:"program"`
 	Locked          jsonbody.Field[bool]     `json:"locked"`
 	Public          jsonbody.Field[bool]     `json:"public"`
-	Guests          jsonbody.Field[[]string] `json:"guests" want:"an array of \"publish\" and \"subscribe\""`
-	MemberProof     jsonbody.Field[string]   `json:"member_proof" want:"\"token\" or \"name\""`
+	Guests          jsonbody.Field[[]string] `json:"guests"`
+	MemberProof     jsonbody.Field[string]   `json:"member_proof"`
 
-	Transcode    jsonbody.Field[string]    `json:"transcode" want:"\"off\" or \"auto\""`
+	Transcode    jsonbody.Field[string]    `json:"transcode"`
 	HLS          jsonbody.Field[bool]      `json:"hls"`
 	RTSP         jsonbody.Field[bool]      `json:"rtsp"`
-	Latency      jsonbody.Field[string]    `json:"latency" want:"\"auto\", \"lowest\" or \"smooth\""`
+	Latency      jsonbody.Field[string]    `json:"latency"`
 	Backup       jsonbody.Field[string]    `json:"backup"`
 	ProgramAudio jsonbody.Field[string]    `json:"program_audio"`
 	Mix          jsonbody.Field[mixChange] `json:"mix"`
@@ -63,7 +63,7 @@ type Change struct {
 	ReconnectWindow jsonbody.Field[int]       `json:"reconnect_window"`
 	Captions        jsonbody.Field[string]    `json:"captions"`
 
-	Direct      jsonbody.Field[string] `json:"direct" want:"\"off\" or \"auto\""`
+	Direct      jsonbody.Field[string] `json:"direct"`
 	WaitingRoom jsonbody.Field[bool]   `json:"waiting_room"`
 	E2EE        jsonbody.Field[bool]   `json:"e2ee"`
 

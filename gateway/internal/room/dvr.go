@@ -1,9 +1,7 @@
 package room
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -22,14 +20,6 @@ const (
 type dvrChange struct {
 	Keep    jsonbody.Field[int]  `json:"keep"`
 	Viewers jsonbody.Field[bool] `json:"viewers"`
-}
-
-// UnmarshalJSON refuses unknown fields, as the enclosing decoder does.
-func (c *dvrChange) UnmarshalJSON(text []byte) error {
-	type plain dvrChange
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	return d.Decode((*plain)(c))
 }
 
 func (c dvrChange) validate() error {

@@ -1,9 +1,7 @@
 package room
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"reflect"
 	"slices"
 
@@ -26,14 +24,6 @@ type mixChange struct {
 	Layout  jsonbody.Field[string]   `json:"layout"`
 	Sources jsonbody.Field[[]string] `json:"sources"`
 	Height  jsonbody.Field[int]      `json:"height"`
-}
-
-// UnmarshalJSON refuses unknown fields, as the enclosing decoder does.
-func (c *mixChange) UnmarshalJSON(text []byte) error {
-	type plain mixChange
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	return d.Decode((*plain)(c))
 }
 
 func (c mixChange) validate() error {

@@ -1,11 +1,11 @@
 // Package flagvalue parses the values of flags, environment variables and
-// configuration keys in every unambiguous spelling.
+// configuration keys in the spellings that the configuration reference lists.
 //
 // A field's type and tags select its parser, so a new field needs no code here:
 //
 //   - bool, time.Duration, time.Time, int, netip.Prefix and slices, by type;
 //   - keywords, by the enum tag, or by keywords:"A,B" on a list;
-//   - paths, addresses, URLs and port ranges, by the placeholder;
+//   - paths, hosts and URLs, by the placeholder;
 //   - strings that accept "off", by off:"VALUE".
 //
 // A string with the tag failclosed:"" never becomes empty unless it is given
@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,32 +76,22 @@ func canonicalScalar(v *kong.Value, typ reflect.Type, value string) (string, err
 	}
 }
 
-var portRange = regexp.MustCompile(`^(\d+)\s*(?:[-–:]|\.\.)\s*(\d+)$`)
-
 func canonicalString(v *kong.Value, raw string) string {
 	value, placeholder := clean(raw), v.Tag.PlaceHolder
 	// "0" is a port or a name more likely than a switch.
-	off, on := isOff(value) && value != "0", isOn(value) && value != "1"
+	off := isOff(value) && value != "0"
 	switch {
 	case v.Tag.Has("off") && off:
 		return v.Tag.Get("off")
-	case v.Tag.Has("off") && on:
-		return v.Default
 	case placeholder == "DIR|URL" && off:
 		return ""
 	case IsPath(placeholder) || v.Flag == nil && v.Name == "file":
 		return path(raw)
 	case strings.Contains(placeholder, "HOST") && off && v.Default != "":
 		return "off"
-	case strings.Contains(placeholder, "HOST") && on && v.Default != "":
-		return v.Default
 	case (strings.Contains(placeholder, "HOST") || placeholder == "URL") && off && v.Default == "":
 		return ""
-	case strings.HasSuffix(placeholder, ":PORT"):
-		return address(value)
-	case placeholder == "FIRST-LAST":
-		return portRange.ReplaceAllString(value, "$1-$2")
-	case placeholder == "URL", placeholder != "TEXT" && v.Flag != nil && v.Tag.Get("env") != "-":
+	case placeholder == "URL", strings.HasSuffix(placeholder, ":PORT"), placeholder != "TEXT" && v.Flag != nil && v.Tag.Get("env") != "-":
 		return value
 	default: // free text, in which quotes and spaces can be meant
 		return strings.TrimRight(raw, "\r\n")
@@ -113,20 +102,15 @@ func canonicalString(v *kong.Value, raw string) string {
 func clean(raw string) string { return text.Trim(text.Unquote(text.Trim(raw))) }
 
 func isOn(value string) bool {
-	return slices.Contains([]string{"true", "on", "yes", "y", "1", "enable", "enabled"}, strings.ToLower(value))
+	return slices.Contains([]string{"true", "on", "yes", "1", "enabled"}, strings.ToLower(value))
 }
 
 func isOff(value string) bool {
-	return slices.Contains([]string{"false", "off", "no", "n", "0", "disable", "disabled", "none"}, strings.ToLower(value))
+	return slices.Contains([]string{"false", "off", "no", "0", "disabled", "none"}, strings.ToLower(value))
 }
 
 func keyword(value string, keywords []string) (string, error) {
-	i := slices.IndexFunc(keywords, func(k string) bool { return strings.EqualFold(k, value) })
-	if i < 0 {
-		i = slices.IndexFunc(keywords, func(k string) bool {
-			return isOn(value) && isOn(k) || isOff(value) && (isOff(k) || k == "never") || k == "warn" && strings.EqualFold(value, "warning")
-		})
-	}
+	i := slices.IndexFunc(keywords, func(k string) bool { return strings.EqualFold(k, value) || k == "off" && isOff(value) })
 	if i >= 0 {
 		return keywords[i], nil
 	}
@@ -135,17 +119,6 @@ func keyword(value string, keywords []string) (string, error) {
 		message += "; did you mean " + closest + "?"
 	}
 	return "", errors.New(message)
-}
-
-// address accepts a listen address as a URL, and * for all interfaces.
-func address(value string) string {
-	if rest, ok := strings.CutPrefix(value, "http://"); ok {
-		return strings.TrimSuffix(rest, "/")
-	}
-	if port, ok := strings.CutPrefix(value, "*:"); ok {
-		return ":" + port
-	}
-	return value
 }
 
 // prefix parses a network, or an address as the network of that one host.

@@ -1,9 +1,8 @@
 package flagvalue
 
 import (
-	"slices"
+	"errors"
 	"strings"
-	"unicode"
 
 	"github.com/alecthomas/kong"
 
@@ -29,32 +28,18 @@ func canonicalList(v *kong.Value, raw string) (string, error) {
 	}
 	var items []string
 	for _, part := range kong.SplitEscaped(strings.ReplaceAll(list, "\n", ","), ',') {
-		for _, item := range splitItem(text.Trim(part), kind, verbatim) {
-			item, err := canonicalItem(v, item, kind)
-			if err != nil {
-				return "", err
-			}
-			if keywords {
-				item = strings.ToLower(item)
-			}
-			if item != "" {
-				items = append(items, item)
-			}
+		item, err := canonicalItem(v, text.Trim(part), kind)
+		if err != nil {
+			return "", err
+		}
+		if keywords {
+			item = strings.ToLower(item)
+		}
+		if item != "" {
+			items = append(items, item)
 		}
 	}
 	return kong.JoinEscaped(items, ','), nil
-}
-
-// splitItem splits at semicolons and spaces where an item cannot contain them.
-func splitItem(part, kind string, verbatim bool) []string {
-	pieces := strings.FieldsFunc(part, func(r rune) bool { return r == ';' || !verbatim && unicode.IsSpace(r) })
-	isFragment := func(piece string) bool { return !strings.Contains(piece, "://") && clean(piece) != "self" }
-	isURL := kind == "URL" || kind == "URL=FILE"
-	if kind == "TEXT" || (isURL || kind == "ORIGIN") && slices.ContainsFunc(pieces, isFragment) ||
-		isURL && !strings.ContainsFunc(part, unicode.IsSpace) || kind == "CLAIM[=PREFIX]" && strings.Contains(part, "=") {
-		return []string{part}
-	}
-	return pieces
 }
 
 func canonicalItem(v *kong.Value, item, kind string) (string, error) {
@@ -66,8 +51,8 @@ func canonicalItem(v *kong.Value, item, kind string) (string, error) {
 		return "'" + value + "'", nil
 	case kind == "HOST":
 		return unbracket(value), nil
-	case kind == "HOST:PORT":
-		return address(value), nil
+	case kind == "URL" && strings.Contains(value, " "):
+		return "", errors.New("a URL has a space: separate URLs with commas")
 	case IsPath(kind):
 		return path(item), nil
 	case kind == "URL=FILE" && strings.Contains(value, "="):

@@ -13,30 +13,27 @@ import (
 const space = `[\s\p{Zs}]*`
 
 var (
-	groupedInteger = regexp.MustCompile(`^[1-9]\d{0,2}([,'’\p{Zs}]\d{3})+$`)
-	// wholeDecimal and decimalComma exclude three decimals, which could be thousands.
-	wholeDecimal = regexp.MustCompile(`^(0|[1-9]\d*)[.,]00?$`)
-	decimalComma = regexp.MustCompile(`^(\d+),(\d\d?)$`)
+	groupedInteger = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+$`)
 
-	durationPart = regexp.MustCompile(`^(\d+(?:\.\d+|,\d\d?)?)` + space + `(\pL+),?` + space)
-	sizeUnit     = regexp.MustCompile(`(?i)` + space + `(?:([kmgt])(ib?|b|)|b|bytes?)$`)
+	durationPart = regexp.MustCompile(`^(\d+(?:\.\d+)?)` + space + `(\pL+)` + space)
+	sizeUnit     = regexp.MustCompile(`(?i)` + space + `(?:([kmgt])(ib?|b|)|b)$`)
 
 	// durationUnits has no month or year, whose lengths vary.
 	durationUnits = map[string]time.Duration{
-		"ms": time.Millisecond, "msec": time.Millisecond, "millisecond": time.Millisecond,
-		"s": time.Second, "sec": time.Second, "second": time.Second,
-		"m": time.Minute, "min": time.Minute, "minute": time.Minute,
-		"h": time.Hour, "hr": time.Hour, "hour": time.Hour,
+		"ms": time.Millisecond, "millisecond": time.Millisecond,
+		"s": time.Second, "second": time.Second,
+		"m": time.Minute, "minute": time.Minute,
+		"h": time.Hour, "hour": time.Hour,
 		"d": 24 * time.Hour, "day": 24 * time.Hour,
 		"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
 	}
 )
 
-// integer removes thousands separators and a zero fraction.
+// integer removes thousands separators.
 func integer(value string) (string, error) {
-	digits := wholeDecimal.ReplaceAllString(value, "$1")
+	digits := value
 	if groupedInteger.MatchString(value) {
-		digits = strings.Join(strings.FieldsFunc(value, func(r rune) bool { return r < '0' || r > '9' }), "")
+		digits = strings.ReplaceAll(value, ",", "")
 	}
 	if _, err := strconv.ParseInt(digits, 0, 0); err != nil {
 		return "", fmt.Errorf("%q is not a whole number such as 5000", value)
@@ -44,15 +41,11 @@ func integer(value string) (string, error) {
 	return digits, nil
 }
 
-func decimal(value string) (float64, error) {
-	return strconv.ParseFloat(decimalComma.ReplaceAllString(value, "$1.$2"), 64)
-}
-
 // ErrTooLong is the error of Duration for about 146 years or more.
 var ErrTooLong = errors.New("too long a duration")
 
 // Duration is [time.ParseDuration] with days and weeks, units as words and in
-// any case, and spaces: "7d", "1 hour 30 min".
+// any case, and spaces: "7d", "1 hour 30 minutes".
 func Duration(value string) (time.Duration, error) {
 	if d, err := time.ParseDuration(value); err == nil {
 		return d, nil
@@ -70,7 +63,7 @@ func Duration(value string) (time.Duration, error) {
 		if len(name) > 2 {
 			name = strings.TrimSuffix(name, "s")
 		}
-		n, err := decimal(m[1])
+		n, err := strconv.ParseFloat(m[1], 64)
 		unit, known := durationUnits[name]
 		if err != nil || !known {
 			break
@@ -103,7 +96,7 @@ func Size(value string) (int64, error) {
 			unit = math.Pow(base, float64(1+strings.Index("kmgt", strings.ToLower(m[1]))))
 		}
 	}
-	n, err := decimal(strings.TrimSpace(number))
+	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if err != nil || unit == 0 && n != 0 || math.IsNaN(n) || n < 0 || n*unit > 1<<62 {
 		return 0, fmt.Errorf("%q is not a size: want a number with a unit, such as 500MiB or 2GB", value)
 	}

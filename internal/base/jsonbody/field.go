@@ -1,9 +1,8 @@
 package jsonbody
 
 import (
-	"bytes"
-	"encoding/json"
-	"reflect"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 )
 
 // Field is a member of a JSON merge patch (RFC 7396 section 2): absent, null or a value.
@@ -13,16 +12,14 @@ type Field[T any] struct {
 	Value T // zero if the member is absent or null
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
-func (f *Field[T]) UnmarshalJSON(text []byte) error {
-	*f = Field[T]{Set: true, Null: bytes.Equal(text, []byte("null"))}
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (f *Field[T]) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	*f = Field[T]{Set: true, Null: dec.PeekKind() == jsontext.KindNull}
 	if f.Null {
-		return nil
+		return dec.SkipValue()
 	}
-	return json.Unmarshal(text, &f.Value)
+	return json.UnmarshalDecode(dec, &f.Value)
 }
-
-func (Field[T]) valueType() reflect.Type { return reflect.TypeFor[T]() }
 
 // Apply stores the value in dst if the member is present. Null stores the zero value.
 func (f Field[T]) Apply(dst *T) {

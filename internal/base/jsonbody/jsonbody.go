@@ -4,13 +4,12 @@ package jsonbody
 
 import (
 	"bytes"
-	"encoding/hex"
-	"encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/sluicemedia/sluice/internal/base/text"
 )
@@ -26,7 +25,7 @@ func (e *Error) Error() string { return "jsonbody: " + e.Detail }
 func errorf(format string, args ...any) error { return &Error{fmt.Sprintf(format, args...)} }
 
 // LooksLikeJSON reports whether a body of another media type begins as a JSON
-// object or array. It is also true for broken UTF-16, which [Normalize] explains.
+// object or array. It is also true for an unsupported encoding, which [Normalize] explains.
 func LooksLikeJSON(body []byte) bool {
 	decoded, err := text.Transcode(body)
 	return err != nil || beginsWith(decoded, '{') || beginsWith(decoded, '[')
@@ -37,55 +36,17 @@ func beginsWith(body []byte, delimiter byte) bool {
 	return len(body) > 0 && body[0] == delimiter
 }
 
-// Normalize returns a body as UTF-8 without a byte order mark. It returns an
-// [*Error] for what encoding/json would silently replace with U+FFFD, which
-// corrupts passwords and identities.
+// Normalize returns a body as UTF-8 without a byte order mark, or an [*Error].
 func Normalize(body []byte) ([]byte, error) {
-	decoded, err := text.Decode(body)
+	decoded, err := text.Transcode(body)
 	if err != nil {
-		return nil, errorf("The body is %s. Send it as UTF-8.", err)
-	}
-	if offset := loneSurrogate(decoded); offset >= 0 {
-		return nil, errorf("The body has an unpaired UTF-16 surrogate at byte offset %d.", offset)
+		return nil, errorf("The body is binary, damaged or in an unsupported encoding. Send it as UTF-8.")
 	}
 	return decoded, nil
 }
 
-const escapeSize = len(`\u0000`)
-
-// loneSurrogate returns the offset of the first escaped surrogate that is not part of a pair, or -1.
-func loneSurrogate(body []byte) int {
-	for i := 0; i < len(body); i++ {
-		if body[i] != '\\' {
-			continue
-		}
-		switch r := escapedUnit(body[i:]); {
-		case !utf16.IsSurrogate(r):
-			i++ // the escaped character may be another backslash
-		case utf16.DecodeRune(r, escapedUnit(body[i+escapeSize:])) == utf8.RuneError:
-			return i
-		default:
-			i += 2*escapeSize - 1
-		}
-	}
-	return -1
-}
-
-// escapedUnit returns the code unit of the \u escape that b begins with, or 0.
-func escapedUnit(b []byte) rune {
-	var unit [2]byte
-	if len(b) < escapeSize || b[0] != '\\' || b[1] != 'u' {
-		return 0
-	}
-	if _, err := hex.Decode(unit[:], b[2:escapeSize]); err != nil {
-		return 0
-	}
-	return rune(unit[0])<<8 | rune(unit[1])
-}
-
 // Decode normalizes a body and stores its one JSON object in the struct that v
-// points to. It refuses unknown fields. A field's tag `want:"..."` describes its
-// values in errors, which are [*Error].
+// points to. It refuses unknown fields. Errors are [*Error].
 func Decode(body []byte, v any) error { return decode(body, v, true) }
 
 // DecodeKnown is [Decode], but ignores unknown fields.
@@ -101,22 +62,21 @@ func decode(body []byte, v any, strict bool) error {
 	if !beginsWith(body, '{') {
 		return errorf("The body is not a JSON object.")
 	}
-	dec := json.NewDecoder(bytes.NewReader(body))
-	if strict {
-		dec.DisallowUnknownFields()
+	// An invalid character would otherwise become U+FFFD, which corrupts passwords and identities.
+	err = json.Unmarshal(body, v, jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false),
+		jsontext.AllowInvalidUTF8(false), json.RejectUnknownMembers(strict))
+	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
+		return explain(semantic)
 	}
-	err = dec.Decode(v)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return errorf("Not JSON at byte %d.", syntax.Offset)
-	}
+	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
+	case !ok:
+		return err
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errorf("The JSON ends too early.")
-	case err != nil:
-		return explain(body, v, strict)
+	case jsonv1.Valid(body):
+		return errorf("The body has invalid UTF-8 or an unpaired UTF-16 surrogate at byte offset %d. Send it as UTF-8.", syntax.ByteOffset)
+	default:
+		return errorf("Not JSON at byte %d.", syntax.ByteOffset+1)
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return errorf("Something follows the JSON object.")
-	}
-	return nil
 }

@@ -25,7 +25,7 @@ type request struct {
 	inner
 	Limit  int                   `json:"max_viewers"`
 	Layer  *uint8                `json:"layer"`
-	Mode   string                `json:"mode" want:"on or off"`
+	Mode   string                `json:"mode"`
 	Names  []string              `json:"names"`
 	Until  *time.Time            `json:"until"`
 	Nested inner                 `json:"nested"`
@@ -39,14 +39,14 @@ type request struct {
 var details = map[string]string{
 	`{"text":"\ud83d\uDE00 \\ud83d \ufffd ` + "\ufffd" + `"}`: "",
 	"\ufeff" + `{"TEXT":"a"}`:                                 "",
-	"\ufeff{\"text\":\"\xfc\"}":                               "The body is not valid UTF-8 at byte offset 12. Send it as UTF-8.",
-	"\xff\xfe{\x00\x00\xd8":                                   "The body is not valid UTF-16 at byte offset 4. Send it as UTF-8.",
-	`{"text":"\\\ud83d\ud83d\ude00"}`:                         "The body has an unpaired UTF-16 surrogate at byte offset 11.",
-	`{"text":"\ud83d\ude00\ude00"}`:                           "The body has an unpaired UTF-16 surrogate at byte offset 21.",
+	"\ufeff{\"text\":\"\xfc\"}":                               "The body has invalid UTF-8 or an unpaired UTF-16 surrogate at byte offset 9. Send it as UTF-8.",
+	"\xff\xfe{\x00\x00\xd8":                                   "The body is binary, damaged or in an unsupported encoding. Send it as UTF-8.",
+	`{"text":"\\\ud83d\ud83d\ude00"}`:                         "The body has invalid UTF-8 or an unpaired UTF-16 surrogate at byte offset 11. Send it as UTF-8.",
+	`{"text":"\ud83d\ude00\ude00"}`:                           "The body has invalid UTF-8 or an unpaired UTF-16 surrogate at byte offset 21. Send it as UTF-8.",
 	`[]`:                                                      "The body is not a JSON object.",
 	`{"text"`:                                                 "The JSON ends too early.",
-	`{text}`:                                                  "Not JSON at byte 2.",
-	`{}}`:                                                     "Something follows the JSON object.",
+	`{text}`:                                                  "Not JSON at byte 3.",
+	`{}}`:                                                     "Not JSON at byte 3.",
 	`{"text":"a","maxViewers":1}`:                             "Unknown field `maxViewers`. Did you mean `max_viewers`?",
 	`{"emptyTimeout":1}`:                                      "Unknown field `emptyTimeout`.",
 	`{"Hidden":"a"}`:                                          "Unknown field `Hidden`.",
@@ -55,9 +55,9 @@ var details = map[string]string{
 	`{"max_viewers":"1"}`:                                     "The field `max_viewers` must be an integer.",
 	`{"max_viewers":1.0}`:                                     "The field `max_viewers` must be an integer of at most 64 bits, without a fraction or exponent.",
 	`{"layer":256}`:                                           "The field `layer` must be an integer from 0 to 255.",
-	`{"mode":true}`:                                           "The field `mode` must be on or off.",
+	`{"mode":true}`:                                           "The field `mode` must be a string.",
 	`{"names":"a"}`:                                           "The field `names` must be an array of strings.",
-	`{"names":[["a"]]}`:                                       "The field `names` must be an array of strings.",
+	`{"names":[["a"]]}`:                                       "The field `names[0]` must be a string.",
 	`{"until":1900000000}`:                                    "The field `until` must be an RFC 3339 time such as 2030-01-31T12:00:00Z.",
 	`{"nested":true}`:                                         "The field `nested` must be an object.",
 	`{"nested":{"text":1}}`:                                   "The field `nested.text` must be a string.",
@@ -69,9 +69,11 @@ var details = map[string]string{
 	`{"items":{}}`:                                            "The field `items` must be an array.",
 	`{"items":[{}, 1]}`:                                       "The field `items[1]` must be an object.",
 	`{"items":[{},{"text":1}]}`:                               "The field `items[1].text` must be a string.",
-	`{"labels":{"a":1}}`:                                      "The field `labels` must be an object of strings.",
+	`{"labels":{"a":1}}`:                                      "The field `labels.a` must be a string.",
+	`{"labels":{"Xk2v9fQm7T":1}}`:                             "Each value in `labels` must be a string.",
+	`{"patch":{"heigth":1}}`:                                  "Unknown field `patch.heigth`. Did you mean `height`?",
 	`{"patch":[]}`:                                            "The field `patch` must be an object.",
-	`{"patch":{"other":1,"height":"1"}}`:                      "The field `patch.height` must be an integer.",
+	`{"patch":{"height":"1"}}`:                                "The field `patch.height` must be an integer.",
 	`{"patch":{"height": 360.0}}`:                             "The field `patch.height` must be an integer of at most 64 bits, without a fraction or exponent.",
 	`{"patch":{"since":"today"}}`:                             "The field `patch.since` must be an RFC 3339 time such as 2030-01-31T12:00:00Z.",
 	`{"patch":{"deep":{"text":1}}}`:                           "The field `patch.deep.text` must be a string.",

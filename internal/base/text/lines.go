@@ -1,7 +1,6 @@
 package text
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -17,10 +16,10 @@ const MaxSize = 8 << 20
 // begins with the line.
 func Normalize(data []byte) (string, error) {
 	decoded, err := Transcode(data)
-	if encoding, ok := errors.AsType[*EncodingError](err); ok {
-		return "", &LineError{encoding.Line, err}
-	}
 	normalized := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(decoded))
+	if err != nil {
+		return "", &LineError{1 + strings.Count(normalized, "\n"), err}
+	}
 	return strings.ReplaceAll(strings.TrimSuffix(normalized, "\x1a"), "\n"+bom, "\n"), nil // DOS ends files with Ctrl-Z
 }
 
@@ -47,11 +46,6 @@ func ReadLines(r io.Reader) (iter.Seq2[int, string], error) {
 	content, err := Normalize(data)
 	if err != nil {
 		return nil, err
-	}
-	for n, line := range lines(content) {
-		if strings.Contains(line, "\x00") {
-			return nil, &LineError{n, errors.New("the file is binary or mixes UTF-8 and UTF-16: save it as UTF-8")}
-		}
 	}
 	return lines(content), nil
 }

@@ -12,8 +12,8 @@ func TestReadLines(t *testing.T) {
 	for input, want := range map[string]string{
 		"a\r\n\r\n# gr\xfcn\r b #c \n":    "1a 4b #c ",
 		bom + "a\r\n" + bom + "b\r\n\x1a": "1a 2b ",
-		"a long first line\nb\x00\n":      "line 2: the file is binary or mixes UTF-8 and UTF-16: save it as UTF-8",
-		"\xff\xfea\x00\n\x00\n":           "line 2: not valid UTF-16 at byte offset 6",
+		"a long first line\nb\x00\n":      "line 2: " + ErrEncoding.Error(),
+		"\xff\xfea\x00\n\x00\n":           "line 2: " + ErrEncoding.Error(),
 		strings.Repeat("#", MaxSize+1):    "the file is larger than 8 MiB",
 	} {
 		var got strings.Builder

@@ -27,6 +27,15 @@ func Secret(data []byte) (string, bool) {
 	return Unquote(strings.Join(parts, "\n")), true
 }
 
+// CheckSecret returns [ErrEncoding] for the file of a secret that may be binary, if it is rather text in
+// UTF-32 or unmarked UTF-16. A third of such a file is zero bytes, and [Secret] cannot read it.
+func CheckSecret(data []byte) error {
+	if _, err := Transcode(data); err != nil && 3*bytes.Count(data, []byte{0}) > len(data) {
+		return err
+	}
+	return nil
+}
+
 var bearerScheme = regexp.MustCompile(`^(?i:bearer)\s+`)
 
 // Token returns the only word of a file, or "" if it has none. Errors never

@@ -106,7 +106,7 @@ type publicationRequest struct {
 	Program jsonbody.Field[bool]        `json:"program"`
 	publicationReadOnly
 	// Transcode is read-only. It is accepted only in a copy, where it may be outdated.
-	Transcode jsonbody.Field[map[string]json.RawMessage] `json:"transcode" want:"an object"`
+	Transcode jsonbody.Field[map[string]json.RawMessage] `json:"transcode"`
 }
 
 type mutedChange struct {

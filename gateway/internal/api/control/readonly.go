@@ -25,13 +25,13 @@ type roomReadOnly struct {
 	Protected    jsonbody.Field[bool]              `json:"protected"`
 	Warnings     jsonbody.Field[[]string]          `json:"warnings"`
 	Created      jsonbody.Field[time.Time]         `json:"created"`
-	OnAir        jsonbody.Field[onAirView]         `json:"on_air" want:"an object"`
+	OnAir        jsonbody.Field[onAirView]         `json:"on_air"`
 	Live         jsonbody.Field[bool]              `json:"live"`
 	Health       jsonbody.Field[string]            `json:"health"`
 	Publications jsonbody.Field[int]               `json:"publications"`
 	Viewers      jsonbody.Field[int]               `json:"viewers"`
 	Audience     jsonbody.Field[int]               `json:"audience"`
-	URLs         jsonbody.Field[map[string]string] `json:"urls" want:"an object of URLs"`
+	URLs         jsonbody.Field[map[string]string] `json:"urls"`
 }
 
 func (c roomReadOnly) hasReadOnly() bool {

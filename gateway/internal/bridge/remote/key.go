@@ -31,6 +31,9 @@ func LoadKey(path string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := text.CheckSecret(secret); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
 	if s, isText := text.Secret(secret); isText {
 		secret = []byte(s)
 	}
