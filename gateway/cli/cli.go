@@ -187,13 +187,18 @@ func parseOnce(args []string, stdout io.Writer, options []kong.Option) (cmd Comm
 	return cmd, kctx.Command(), nil
 }
 
+// tagVariables returns the variables that the tags of the commands name.
+func tagVariables() kong.Vars {
+	return kong.Vars{"version": "sluice " + version.String(), "room_settings": strings.Join(roomSettingNames(), ",")}
+}
+
 func newParser(cmd *Commands, options ...kong.Option) (*kong.Kong, error) {
 	parser, err := kong.New(cmd, append([]kong.Option{
 		flagvalue.Tolerant(),
 		kong.Name("sluice"),
 		kong.Description("A WHIP/WHEP media gateway, with RTMP, SRT, cameras, HLS, recording and DVR."),
 		kong.DefaultEnvars(gateway.EnvPrefix),
-		kong.Vars{"version": "sluice " + version.String()},
+		tagVariables(),
 		kong.Help(printHelp),
 	}, options...)...)
 	if err != nil {

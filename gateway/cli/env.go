@@ -58,6 +58,6 @@ func envVarsOf(grammar any) []string {
 			collect(child)
 		}
 	}
-	collect(kong.Must(grammar, kong.DefaultEnvars(gateway.EnvPrefix)).Model.Node)
+	collect(kong.Must(grammar, tagVariables(), kong.DefaultEnvars(gateway.EnvPrefix)).Model.Node)
 	return names
 }

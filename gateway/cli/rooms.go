@@ -30,7 +30,7 @@ type roomsCmd struct {
 	Update struct {
 		roomArg      `embed:""`
 		roomSettings `embed:""`
-		Reset        []string `placeholder:"SETTING,..." enum:"wait,conflict,max-publications,max-viewers,history,password,members,member-proof,guests,public,record,program,locked,transcode,hls,dvr,reconnect-window,captions,rtsp,latency,backup,program-audio,mix,direct,waiting-room,e2ee,title,poster,listed" env:"-" help:"Settings to restore to their defaults. This is how to remove the password. Resetting dvr erases the DVR video."`
+		Reset        []string `placeholder:"SETTING,..." enum:"${room_settings}" env:"-" help:"Settings to restore to their defaults. This is how to remove the password. Resetting dvr erases the DVR video."`
 	} `cmd:"" help:"Change a room's settings, and show it. Other settings are kept, and the room becomes permanent. The moderate grant is enough for --locked, --program, --program-audio, --backup and the mix."`
 	Delete   roomArg `cmd:"" aliases:"rm" help:"Delete a room, end its sessions, and erase its DVR video. Recordings stay."`
 	Sessions struct {
@@ -140,7 +140,7 @@ func (c *roomsCmd) show(ctx context.Context, stdout io.Writer) error {
 	if err := c.printResource(ctx, http.MethodGet, c.Show.path(), nil, &room, stdout); err != nil {
 		return err
 	}
-	if c.JSON || !room.Live || room.Health == "" || room.Health == "good" {
+	if c.JSON || !room.Live || valueText(room.Health) == "good" {
 		return nil
 	}
 	text, err := c.call(ctx, http.MethodGet, c.Show.path("health"), nil)

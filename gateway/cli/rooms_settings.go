@@ -6,8 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/gateway/internal/room"
 )
 
 // roomSettings holds the flags of `sluice rooms create` and `update`, which are the
@@ -55,6 +58,16 @@ type mixSettings struct {
 	Sources []string `json:"sources,omitzero" placeholder:"NAME,..." env:"-" help:"Publications in the mix, up to 9. By default, all live ones."`
 	Name    *string  `json:"name,omitzero" placeholder:"NAME" env:"-" help:"Publication under which the mix appears. By default, mix."`
 	Height  *int     `json:"height,omitzero" placeholder:"N" env:"-" help:"Height of the mix in pixels, from 180 to 1080. By default, 720."`
+}
+
+// roomSettingNames returns the settings that --reset takes.
+func roomSettingNames() (names []string) {
+	for field := range reflect.TypeFor[room.Change]().Fields() {
+		if key := field.Tag.Get("json"); key != "-" && key != "name" {
+			names = append(names, strings.ReplaceAll(key, "_", "-"))
+		}
+	}
+	return names
 }
 
 // patch returns a merge patch (RFC 7396) with the given flags, in which the settings

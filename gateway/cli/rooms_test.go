@@ -13,8 +13,10 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
 )
 
 // roomsOf returns a function that runs `sluice rooms` against url.
@@ -124,12 +126,14 @@ func TestRoomSettings(t *testing.T) {
 	const password = ` "pass" #1 ü`
 	got := decodeOutput[roomView](t, rooms("create studio --json --wait --public true --conflict replace --max-publications 3 --max-viewers 1,000 --history -1 "+
 		"--member-proof token --guests subscribe --record auto --program cam --transcode auto --hls --rtsp --latency smooth --backup spare --program-audio mic --direct auto --waiting-room", "--members", "Ann B;x,bob", "--password-file", keyFile(t, "\ufeff"+password+" \t\r\n  \r\n")))
-	want := roomView{
+	want := roomView{URLs: got.URLs, RoomView: control.RoomView{
 		Name: "studio", Wait: true, Public: true, Conflict: "replace", MaxPublications: 3, MaxViewers: 1000, History: -1, MemberProof: "token",
-		Guests: []string{"subscribe"}, Record: "auto", Program: "cam", Members: []string{"Ann B;x", "bob"}, Protected: true,
-		Transcode: "auto", HLS: true, RTSP: true, Latency: "smooth", Backup: "spare", ProgramAudio: "mic", Direct: "auto", WaitingRoom: true,
-		ReconnectWindow: 30, Health: "offline", Created: got.Created, URLs: got.URLs, Warnings: got.Warnings,
-	}
+		Guests: []auth.Grant{auth.Subscribe}, Record: "auto", Program: new("cam"), Members: []string{"Ann B;x", "bob"}, Protected: true,
+		Transcode: "auto", HLS: true, RTSP: true, Latency: "smooth", Backup: new("spare"), ProgramAudio: new("mic"),
+		ReconnectWindow: 30, Health: new("offline"), Created: got.Created, Warnings: got.Warnings,
+	}}
+	want.Direct = "auto"
+	want.WaitingRoom = true
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("create: got %+v, want %+v", got, want)
 	}
@@ -137,7 +141,7 @@ func TestRoomSettings(t *testing.T) {
 		t.Errorf("join with the password: got %d, want 202 from the waiting room", status)
 	}
 	got = decodeOutput[roomView](t, rooms("update studio --json --locked --no-public --wait false --max-viewers 0 --members= --reset password,program"))
-	want.Locked, want.Public, want.Wait, want.MaxViewers, want.Members, want.Protected, want.Program = true, false, false, 0, []string{}, false, ""
+	want.Locked, want.Public, want.Wait, want.MaxViewers, want.Members, want.Protected, want.Program = true, false, false, 0, []string{}, false, nil
 	want.Warnings = got.Warnings
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("update: got %+v, want %+v", got, want)

@@ -4,48 +4,19 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/gateway/internal/api/control"
 )
 
 // roomView is a room of the API.
 type roomView struct {
-	Name, Conflict, Record, Program       string
-	Live, Wait, Locked, Protected, Public bool
-	Publications, Viewers, History        int
-	MaxPublications                       int    `json:"max_publications"`
-	MaxViewers                            int    `json:"max_viewers"`
-	MemberProof                           string `json:"member_proof"`
-	Transcode, Backup, Direct, Latency    string
-	Title, Poster                         string
-	Health                                string // "" from an older node
-	Audience                              int    // 0 from an older node
-	HLS, RTSP, E2EE, Listed               bool
-	WaitingRoom                           bool   `json:"waiting_room"`
-	ProgramAudio                          string `json:"program_audio"`
-	OnAir                                 struct {
-		Video, Audio string
-		Backup       bool
-	} `json:"on_air"`
-	Mix *struct {
-		Name, Layout string
-		Sources      []string
-		Height       int
-	}
-	DVR                       *dvrView
-	ReconnectWindow           int `json:"reconnect_window"` // 0 from an older node
-	Captions                  string
-	Members, Guests, Warnings []string
-	Created                   time.Time
-	URLs                      map[string]string
-}
-
-// dvrView is the field dvr of a room.
-type dvrView struct {
-	Keep    int // seconds
-	Viewers bool
+	control.RoomView
+	URLs map[string]string `json:"urls"`
 }
 
 func (roomView) header() []string {
@@ -60,51 +31,17 @@ func (r roomView) cells() []string {
 		}
 	}
 	slices.Sort(access)
-	return []string{r.Name, yesNo(r.Live), strconv.Itoa(r.Publications), strconv.Itoa(max(r.Viewers, r.Audience)), strings.Join(access, ","), r.Record, timestamp(r.Created), r.Health}
+	return []string{r.Name, yesNo(r.Live), strconv.Itoa(r.Publications), strconv.Itoa(r.Audience), strings.Join(access, ","), r.Record, timestamp(time.Time(r.Created)), valueText(r.Health)}
 }
 
 // fields lists the room's state, its settings by the names of their flags, and its URLs.
 func (r roomView) fields() [][]string {
-	dvr := cmp.Or(r.DVR, &dvrView{})
-	rows := [][]string{
-		{"name", r.Name},
-		{"title", r.Title},
-		{"poster", r.Poster},
-		{"created", timestamp(r.Created)},
-		{"live", yesNo(r.Live)},
-		{"health", r.Health},
-		{"on-air", r.onAirText()},
-		{"publications", strconv.Itoa(r.Publications)},
-		{"viewers", strconv.Itoa(r.Viewers)},
-		{"audience", strconv.Itoa(max(r.Viewers, r.Audience))},
-		{"password", yesNo(r.Protected)},
-		{"public", yesNo(r.Public)},
-		{"listed", yesNo(r.Listed)},
-		{"locked", yesNo(r.Locked)},
-		{"waiting-room", yesNo(r.WaitingRoom)},
-		{"guests", strings.Join(r.Guests, ",")},
-		{"members", strings.Join(r.Members, ",")},
-		{"member-proof", r.MemberProof},
-		{"wait", yesNo(r.Wait)},
-		{"conflict", r.Conflict},
-		{"program", r.Program},
-		{"program-audio", r.ProgramAudio},
-		{"backup", r.Backup},
-		{"mix", r.mixText()},
-		{"transcode", r.Transcode},
-		{"hls", yesNo(r.HLS)},
-		{"dvr", secondsText(dvr.Keep)},
-		{"dvr-viewers", yesNo(dvr.Viewers)},
-		{"reconnect-window", secondsText(r.ReconnectWindow)},
-		{"captions", r.Captions},
-		{"rtsp", yesNo(r.RTSP)},
-		{"latency", r.Latency},
-		{"direct", r.Direct},
-		{"e2ee", yesNo(r.E2EE)},
-		{"record", r.Record},
-		{"max-publications", limitText(r.MaxPublications)},
-		{"max-viewers", limitText(r.MaxViewers)},
-		{"history", limitText(r.History)},
+	var rows [][]string
+	view := reflect.ValueOf(r.RoomView)
+	for _, field := range reflect.VisibleFields(view.Type()) {
+		if !field.Anonymous {
+			rows = append(rows, r.rowsOf(strings.ReplaceAll(field.Tag.Get("json"), "_", "-"), view.FieldByIndex(field.Index).Interface())...)
+		}
 	}
 	for setting, label := range map[string]string{"hls": "playlist", "dvr": "dvr-playlist", "rtsp": "rtsp-url"} {
 		if url, ok := r.URLs[setting]; ok { // the setting has that name
@@ -119,13 +56,59 @@ func (r roomView) fields() [][]string {
 	return rows
 }
 
+// rowsOf returns the rows of one field. Most have one, with the field's name and plain value.
+func (r roomView) rowsOf(name string, value any) [][]string {
+	switch name {
+	case "urls", "warnings": // they follow the others
+		return nil
+	case "protected":
+		name = "password"
+	case "created":
+		value = timestamp(time.Time(r.Created))
+	case "on-air":
+		value = r.onAirText()
+	case "mix":
+		value = r.mixText()
+	case "dvr":
+		if r.DVR == nil {
+			return [][]string{{"dvr", ""}, {"dvr-viewers", yesNo(false)}}
+		}
+		return [][]string{{"dvr", secondsText(r.DVR.Keep)}, {"dvr-viewers", yesNo(r.DVR.Viewers)}}
+	case "reconnect-window":
+		value = secondsText(r.ReconnectWindow)
+	case "max-publications", "max-viewers", "history":
+		limit, _ := value.(int)
+		value = limitText(limit)
+	}
+	return [][]string{{name, valueText(value)}}
+}
+
+// valueText returns a value of the API as a flag takes it, or "" for null.
+func valueText(value any) string {
+	switch v := reflect.Indirect(reflect.ValueOf(value)); {
+	case !v.IsValid():
+		return ""
+	case v.Kind() == reflect.Bool:
+		return yesNo(v.Bool())
+	case v.Kind() == reflect.Slice:
+		items := make([]string, v.Len())
+		for i := range items {
+			items[i] = valueText(v.Index(i).Interface())
+		}
+		return strings.Join(items, ",")
+	default:
+		return fmt.Sprint(v)
+	}
+}
+
 func (r roomView) onAirText() string {
-	text := r.OnAir.Video
+	video := valueText(r.OnAir.Video)
+	text := video
 	if r.OnAir.Backup {
 		text += " (backup)"
 	}
-	if r.OnAir.Audio != r.OnAir.Video {
-		text += ", audio of " + r.OnAir.Audio
+	if audio := valueText(r.OnAir.Audio); audio != video {
+		text += ", audio of " + audio
 	}
 	return text
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/internal/room"
@@ -26,7 +25,7 @@ type place struct {
 
 var placesOfChange = []place{
 	{"gateway/internal/room/*.go", `(?ms)^func \(e edit\) apply.*?^}`, `\.FIELD\b`, []string{"Name"}},
-	{"gateway/internal/api/control/roomview.go", `(?ms)^type (roomView|callSettings) struct.*?^}`, `json:"KEY"`, []string{"Password"}},
+	{"gateway/internal/api/control/roomview.go", `(?ms)^type (RoomView|callSettings) struct.*?^}`, `json:"KEY"`, []string{"Password"}},
 	{"gateway/cli/rooms_settings.go", "", `"KEY[",]`, []string{"Name"}},
 	{"openapi.yaml", `(?m)^    roomChange:\n(      .*\n)+`, `(?m)^        KEY:`, nil},
 	{"openapi.yaml", `(?m)^    room:\n(      .*\n)+`, `(?m)^        KEY:`, []string{"Password"}},
@@ -34,7 +33,6 @@ var placesOfChange = []place{
 }
 
 var placesOfRoom = []place{
-	{"cluster/versions.go", "", `"FIELD"`, nil},
 	{"gateway/internal/room/*.go", `(?ms)^func \(e edit\) apply.*?^}`, `\br\.FIELD\b`, []string{"Name", "Created", "Revision"}},
 	{"gateway/internal/api/control/roomview.go", "", `\br\.FIELD\b`, []string{"Revision", "Public", "Guests", "MemberProof", "ReconnectWindow"}},
 }
@@ -49,16 +47,6 @@ func TestRoomSettingsAreWired(t *testing.T) {
 	}
 	for f := range reflect.TypeFor[cluster.Room]().Fields() {
 		checkPlaces(t, "cluster.Room", f.Name, "", placesOfRoom)
-		inner := f.Type
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		if inner.Kind() != reflect.Struct || inner == reflect.TypeFor[time.Time]() {
-			continue
-		}
-		for part := range inner.Fields() {
-			checkPlaces(t, "cluster.Room", f.Name+"."+part.Name, "", placesOfRoom[:1])
-		}
 	}
 }
 

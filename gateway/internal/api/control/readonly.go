@@ -68,7 +68,7 @@ func (h *Rooms) reconcile(r *api.Request, name string, c *roomRequest) error {
 }
 
 // checkReadOnly compares the read-only fields with a room whose URLs begin with base.
-func (c roomRequest) checkReadOnly(current roomView, base string) error {
+func (c roomRequest) checkReadOnly(current RoomView, base string) error {
 	isCopy := c.Created.Set
 	mayBeOutdated := isCopy && (current.Publications > 0 || current.Viewers > 0)
 	switch {

@@ -21,7 +21,7 @@ const (
 )
 
 type roomPage struct {
-	httpx.Page[roomView]
+	httpx.Page[RoomView]
 	Totals *roomTotals `json:"totals,omitempty"`
 }
 
@@ -75,8 +75,8 @@ func (h *Rooms) list(w http.ResponseWriter, r *api.Request) error {
 	}
 	urls := h.urlsFor(r)
 	return httpx.WritePageIn(w, r.Request, rooms, func(s room.State) string { return s.Name },
-		func(s room.State) roomView { return h.view(h.Service.SettingsOf(s.RoomInfo), s, urls(s.Name)) },
-		func(page httpx.Page[roomView]) any {
+		func(s room.State) RoomView { return h.view(h.Service.SettingsOf(s.RoomInfo), s, urls(s.Name)) },
+		func(page httpx.Page[RoomView]) any {
 			page.Unreachable = unreachable
 			return roomPage{page, totals}
 		})

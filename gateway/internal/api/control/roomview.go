@@ -12,44 +12,47 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-type roomView struct {
-	Name            string       `json:"name"`
-	Title           string       `json:"title"`
-	Poster          string       `json:"poster"`
-	Listed          bool         `json:"listed"`
-	Wait            bool         `json:"wait"`
-	Conflict        string       `json:"conflict"`
-	Members         []string     `json:"members"`
-	MaxPublications int          `json:"max_publications"`
-	MaxViewers      int          `json:"max_viewers"`
-	History         int          `json:"history"`
-	Record          string       `json:"record"`
-	Program         *string      `json:"program"`
-	Locked          bool         `json:"locked"`
-	Protected       bool         `json:"protected"` // the room has a password
-	Public          bool         `json:"public"`
-	Guests          []auth.Grant `json:"guests"`
-	MemberProof     string       `json:"member_proof"`
-	Transcode       string       `json:"transcode"`
-	HLS             bool         `json:"hls"`
-	RTSP            bool         `json:"rtsp"`
-	Latency         whep.Latency `json:"latency"`
-	Backup          *string      `json:"backup"`
-	ProgramAudio    *string      `json:"program_audio"`
-	Mix             *mixView     `json:"mix"`
-	DVR             *dvrView     `json:"dvr"`
-	ReconnectWindow int          `json:"reconnect_window"` // seconds
-	Captions        *string      `json:"captions"`
-	callSettings
-	Warnings     []string   `json:"warnings"`
+// RoomView is a room in the API's responses. The command line shows its fields in this order.
+type RoomView struct {
+	Name         string     `json:"name"`
+	Title        string     `json:"title"`
+	Poster       string     `json:"poster"`
 	Created      httpx.Time `json:"created"`
-	OnAir        onAirView  `json:"on_air"`
 	Live         bool       `json:"live"`
 	Health       *string    `json:"health"`
+	OnAir        onAirView  `json:"on_air"`
 	Publications int        `json:"publications"`
 	Viewers      int        `json:"viewers"`
 	Audience     int        `json:"audience"`
-	URLs         roomURLs   `json:"urls"`
+
+	Protected       bool         `json:"protected"` // the room has a password
+	Public          bool         `json:"public"`
+	Listed          bool         `json:"listed"`
+	Locked          bool         `json:"locked"`
+	Guests          []auth.Grant `json:"guests"`
+	Members         []string     `json:"members"`
+	MemberProof     string       `json:"member_proof"`
+	Wait            bool         `json:"wait"`
+	Conflict        string       `json:"conflict"`
+	Program         *string      `json:"program"`
+	ProgramAudio    *string      `json:"program_audio"`
+	Backup          *string      `json:"backup"`
+	Mix             *mixView     `json:"mix"`
+	Transcode       string       `json:"transcode"`
+	HLS             bool         `json:"hls"`
+	DVR             *dvrView     `json:"dvr"`
+	ReconnectWindow int          `json:"reconnect_window"` // seconds
+	Captions        *string      `json:"captions"`
+	RTSP            bool         `json:"rtsp"`
+	Latency         whep.Latency `json:"latency"`
+	callSettings
+	Record          string `json:"record"`
+	MaxPublications int    `json:"max_publications"`
+	MaxViewers      int    `json:"max_viewers"`
+	History         int    `json:"history"`
+
+	Warnings []string `json:"warnings"`
+	URLs     roomURLs `json:"urls"`
 }
 
 // callSettings holds the settings that a client needs to take part in a call.
@@ -110,9 +113,9 @@ type dvrView struct {
 }
 
 // view combines a room's settings with its state in the SFU.
-func (h *Rooms) view(r cluster.Room, state room.State, urls roomURLs) roomView {
+func (h *Rooms) view(r cluster.Room, state room.State, urls roomURLs) RoomView {
 	info := state.RoomInfo
-	v := roomView{
+	v := RoomView{
 		Name:            r.Name,
 		Title:           r.Title,
 		Poster:          r.Poster,
