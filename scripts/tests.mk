@@ -9,7 +9,7 @@ export SLUICE_REQUIRE_ALL := 1
 export GORACE ?= atexit_sleep_ms=0
 
 .PHONY: test test-long test-release bench lint test-race test-unit test-sim test-e2e long-e2e long-control long-race \
-	release-full soak test-platforms bench-cost paired bench-turn fuzz fuzz-short cover foreign workflows vulnerabilities deps testsum
+	test-mutants release-full soak test-platforms bench-cost paired bench-turn fuzz fuzz-short cover foreign workflows vulnerabilities deps testsum
 
 # Packages. PKG narrows every list.
 
@@ -51,7 +51,8 @@ stage.test-unit = $(call gotest,,$(if $(SKIPPED),$(filter -run=% $(addprefix $(s
 stage.test-sim = $(call gotest,-tags=e2e -only-tag=e2e -timeout=15m,$(filter $(SIMULATED),$(PACKAGES)))
 stage.test-e2e = $(call gotest,-tags=e2e -only-tag=e2e -p=2 -timeout=15m,$(filter-out $(SIMULATED),$(PACKAGES)))
 # These tests wait for events, so two packages run at a time. Those with a control run alone.
-stage.long-e2e = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -skip=^Test(E2EControl|E2ESoak|Screenshots) -p=2 -timeout=30m,$(filter-out ./gateway/test/platforms,$(PACKAGES)))
+stage.long-e2e = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -skip=^Test(E2EControl|E2ESoak|Screenshots) -p=2 -timeout=30m,$(filter-out ./gateway/test/platforms ./conformance/mutant,$(PACKAGES)))
+stage.test-mutants = $(call gotest,-tags=e2e$(comma)long -run=^TestE2E -skip=^TestE2ESoak -timeout=30m,./conformance/mutant)
 stage.long-control = SLUICE_LONG=1 $(call gotest,-tags=e2e$(comma)long -only-tag=long -only-prefix=TestE2EControl -p=1 -timeout=30m,$(PKG))
 stage.long-race = $(call gotest,$(RACE) -tags=e2e$(comma)long -skip=^TestE2E -timeout=60m,$(LATE_RACE_PKG))
 stage.release-full = SLUICE_LONG=1 $(call gotest,-tags=e2e -p=1 -timeout=120m,$(SIZED))
@@ -100,12 +101,13 @@ test-e2e: ## real clients, commands and floods
 long-e2e: ## tests with the tag long, including the packages and the chart
 long-control: ## tests that compare with a control, alone
 long-race: ## the race detector for whole nodes, tools and slow tests
+test-mutants: ## the conformance suite against faulty servers; run it when conformance changes
 release-full: ## tests of make test at their full sizes, with new seeds
 soak: ## tests that run for many minutes
 test-platforms: ## the Windows and arm64 builds, WebKit and Caddy
 bench-cost: ## costs and delays with real clients
 
-test-race test-unit test-sim test-e2e long-e2e long-control long-race release-full soak test-platforms bench-cost: deps testsum
+test-race test-unit test-sim test-e2e long-e2e long-control long-race test-mutants release-full soak test-platforms bench-cost: deps testsum
 	@$(TESTSUM) $(call stages,$@)
 
 test-long long-e2e: deps-players deps-datachannel $(if $(filter ./... ./deploy ./deploy/...,$(PKG)),deps-chart) deps-dist

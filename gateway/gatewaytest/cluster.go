@@ -200,8 +200,12 @@ func (n *Member) Start() {
 // Running reports whether the node's process is running.
 func (n *Member) Running() bool { return n.process != nil && n.process.Running() }
 
-// Output returns the last lines that the current process wrote.
-func (n *Member) Output() []string { return n.process.Output() }
+// HasLogged reports whether one of the node's recent log lines contains text.
+func (n *Member) HasLogged(text string) bool {
+	n.log.mu.Lock()
+	defer n.log.mu.Unlock()
+	return strings.Contains(strings.Join(n.log.lines, "\n"), text)
+}
 
 // Done returns a channel that is closed when the current process has exited.
 func (n *Member) Done() <-chan struct{} { return n.process.Done() }

@@ -108,13 +108,6 @@ func (p *PlainPlayer) session(ctx context.Context) (err error) {
 	return nil
 }
 
-// Sessions returns the number of sessions opened and the errors of the failed attempts.
-func (p *PlainPlayer) Sessions() (opened int, refused []error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.sessions, append([]error(nil), p.refused...)
-}
-
 // Stop ends the player.
 func (p *PlainPlayer) Stop() {
 	p.end()

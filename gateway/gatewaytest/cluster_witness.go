@@ -62,13 +62,6 @@ func (w *Witness) record(from, room string, p Placement) {
 	w.owners[room][p.Epoch] = p.Owner
 }
 
-// Epochs returns how many epochs of a room were seen.
-func (w *Witness) Epochs(room string) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.owners[room])
-}
-
 // Stop stops polling and returns the number of responses and the conflicts among them.
 func (w *Witness) Stop() (answers int, wrong []string) {
 	w.end()

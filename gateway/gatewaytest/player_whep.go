@@ -22,11 +22,6 @@ type WHEPPlayer struct {
 	tap     *playerTap
 }
 
-// AskKeyframe sends a PLI. The player must have shown something.
-func (p *WHEPPlayer) AskKeyframe() {
-	p.tap.send([]rtcp.Packet{&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: p.SSRC}})
-}
-
 // Play starts a WHEPPlayer that runs until the test ends.
 func Play(t testing.TB, url string, way Way) *WHEPPlayer {
 	t.Helper()

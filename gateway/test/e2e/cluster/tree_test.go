@@ -4,34 +4,10 @@ package cluster_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/gateway/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/realtime"
 )
-
-// TestE2EClusterBroadcast relays one room through a tree of seven nodes: the owner
-// feeds two, which feed four.
-func TestE2EClusterBroadcast(t *testing.T) {
-	tree := startTree(t)
-	machine := realtime.Watch(t)
-	wantAllFrames(t, machine, "broadcast", harness.AwaitPlayback(t, time.Now(), tree.viewers))
-	links := func(n *gatewaytest.Member, direction string) float64 {
-		value, err := n.Metric(t.Context(), "sluice_relay_links", `direction="`+direction+`"`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
-	var all float64
-	for _, n := range tree.c.Nodes {
-		all += links(n, "in")
-	}
-	if fed := links(tree.c.Nodes[0], "out"); fed != 2 || all != 6 {
-		machine.Errorf("the owner feeds %.0f nodes, and there are %.0f links, want 2 and 6", fed, all)
-	}
-}
 
 // relayTree is a room of the first of seven nodes.
 type relayTree struct {

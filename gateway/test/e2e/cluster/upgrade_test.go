@@ -5,7 +5,6 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -70,9 +69,7 @@ func TestE2EOlderReleaseIsRefused(t *testing.T) {
 	first.Kill()
 	first.Program = current
 	first.Start()
-	testwait.Eventually(t, "the upgrade step is logged", func() bool {
-		return strings.Contains(strings.Join(first.Output(), "\n"), "stop all nodes first")
-	})
+	testwait.Eventually(t, "the upgrade step is logged", func() bool { return first.HasLogged("stop all nodes first") })
 	if first.Ready(t.Context()) {
 		t.Error("the node has joined the older ones")
 	}
