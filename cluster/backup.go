@@ -38,12 +38,6 @@ type BackupSummary struct {
 	Verified           bool // false if the backup has no checksum
 }
 
-// Restore is RestoreBackup without the summary.
-func Restore(dir string, backup io.Reader) error {
-	_, err := RestoreBackup(dir, backup)
-	return err
-}
-
 // RestoreBackup creates a one-node cluster from a backup. It returns ErrConflict
 // if dir holds a registry, and ErrDamaged if the checksum does not match or a
 // record does not decode.

@@ -36,7 +36,7 @@ func testRestoreDetectsDamage(t *testing.T) {
 		"old, brace":       flip(old, `{"Name"`),
 		"old, room name":   flip(old, `board"`),
 	} {
-		if err := Restore(t.TempDir(), bytes.NewReader(backup)); !errors.Is(err, ErrDamaged) {
+		if _, err := RestoreBackup(t.TempDir(), bytes.NewReader(backup)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: got %v, want ErrDamaged", name, err)
 		}
 	}
@@ -49,4 +49,9 @@ func testRestoreDetectsDamage(t *testing.T) {
 	if err := newMachine(t, nil).adopt(bytes.NewReader(current)); err != nil {
 		t.Errorf("a reader that ignores the checksum: %v", err)
 	}
+}
+
+func restore(dir string, backup io.Reader) error {
+	_, err := RestoreBackup(dir, backup)
+	return err
 }

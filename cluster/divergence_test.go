@@ -100,7 +100,7 @@ func wantRoomsInBackup(t *testing.T, dir string, count int) {
 	t.Helper()
 	var backup bytes.Buffer
 	restored := t.TempDir()
-	if err := errors.Join(BackupDir(t.Context(), dir, t.TempDir(), &backup), Restore(restored, &backup)); err != nil {
+	if err := errors.Join(BackupDir(t.Context(), dir, t.TempDir(), &backup), restore(restored, &backup)); err != nil {
 		t.Fatal(err)
 	}
 	if rooms := open(t, restored).Rooms("", 0); len(rooms) != count {

@@ -62,7 +62,7 @@ func TestItems(t *testing.T) {
 
 	var backup bytes.Buffer
 	dir := t.TempDir()
-	if err := errors.Join(n.Backup(func(int64) io.Writer { return &backup }), Restore(dir, &backup)); err != nil {
+	if err := errors.Join(n.Backup(func(int64) io.Writer { return &backup }), restore(dir, &backup)); err != nil {
 		t.Fatal(err)
 	}
 	if got := open(t, dir).Items(SourceItem, ""); !reflect.DeepEqual(got, want) {

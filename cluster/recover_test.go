@@ -71,10 +71,10 @@ func TestRestore(t *testing.T) {
 	}
 	createRooms(t, n, 5, 1)
 	dir := filepath.Join(t.TempDir(), "registry")
-	if err := Restore(dir, bytes.NewReader(backup.Bytes()[:backup.Len()/2])); err == nil {
+	if _, err := RestoreBackup(dir, bytes.NewReader(backup.Bytes()[:backup.Len()/2])); err == nil {
 		t.Error("half a backup was accepted")
 	}
-	if err := Restore(dir, &backup); err != nil {
+	if _, err := RestoreBackup(dir, &backup); err != nil {
 		t.Fatal(err)
 	}
 	other := open(t, dir)
@@ -86,7 +86,7 @@ func TestRestore(t *testing.T) {
 		t.Errorf("got epoch %d, want more than %d", after.Epoch, before.Epoch)
 	}
 	closeNode(t, other)
-	if err := Restore(dir, bytes.NewReader(nil)); !errors.Is(err, ErrConflict) {
+	if _, err := RestoreBackup(dir, bytes.NewReader(nil)); !errors.Is(err, ErrConflict) {
 		t.Errorf("over a registry: got %v, want ErrConflict", err)
 	}
 }

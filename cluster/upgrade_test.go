@@ -70,7 +70,7 @@ func testUpgradeGate(t *testing.T) {
 }
 
 func TestOldNodeStaysOut(t *testing.T) {
-	for version, room := range map[int]newerRoom{creatorVersion: {Name: "a"}, changeVersion: {Name: "a", Sixth: true}} {
+	for version, room := range map[int]newerRoom{oldestPeerVersion - 1: {Name: "a"}, changeVersion: {Name: "a", Sixth: true}} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			simulate(t, func(t *testing.T) { testOldNodeStaysOut(t, version, room) })
 		})

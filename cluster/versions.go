@@ -5,12 +5,10 @@ import (
 	"strconv"
 )
 
-// Command versions. Version 1 added removeNode.
+// Command versions. Version 1 added removeNode, 3 items, and 4 the creators of items and mixes.
 const (
-	tableVersion   = 2 // added entries
-	itemVersion    = 3 // added items
-	creatorVersion = 4 // added the creators of items and mixes
-	changeVersion  = 5 // added Node.ChangeRoom, resetClock and linkTable
+	tableVersion  = 2 // added entries
+	changeVersion = 5 // added Node.ChangeRoom, resetClock and linkTable
 	// From statedVersion on, a command states the version that it needs; see neededVersion.
 	statedVersion = 6
 

@@ -72,7 +72,7 @@ func (a *Archive) createParts(ctx context.Context, dir string, r *record) error 
 		r.omit(res.Omitted.Error())
 	}
 	for i := 0; i < len(res.Parts) && a.cfg.FFmpeg != ""; i++ {
-		if err := finisher.ThumbnailWithin(ctx, a.cfg.FFmpeg, a.cfg.MaxPixels, dir, &res.Parts[i]); err != nil {
+		if err := finisher.Thumbnail(ctx, a.cfg.FFmpeg, a.cfg.MaxPixels, dir, &res.Parts[i]); err != nil {
 			a.cfg.Log.Warn("a recording has no thumbnail", "recording", r.ID, "err", err)
 		}
 	}

@@ -36,7 +36,7 @@ func (b *fixture) turning(s *sender, quarters func(frame int) byte) *sender {
 func thumbnails(t *testing.T, job recording.ComposeJob, n int) (all []image.Image) {
 	t.Helper()
 	for _, program := range gatewaytest.FFmpegs(t) {
-		if err := finisher.Thumbnail(t.Context(), program, job.Dir, &job.Parts[n]); err != nil {
+		if err := finisher.Thumbnail(t.Context(), program, 0, job.Dir, &job.Parts[n]); err != nil {
 			t.Fatal(err)
 		}
 		data, err := os.ReadFile(filepath.Join(job.Dir, job.Parts[n].Thumbnail))

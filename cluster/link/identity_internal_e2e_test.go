@@ -21,7 +21,7 @@ func TestTokenCertificateIsRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	token, _, err := first.Token("b", TokenLife)
+	token, _, err := first.Token("b", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,9 +16,6 @@ import (
 	"time"
 )
 
-// TokenLife is the default lifetime of a join token.
-const TokenLife = 15 * time.Minute
-
 // ErrToken means that a join token is invalid or expired. Retrying does not help.
 var ErrToken = errors.New("invalid join token: create a new one with sluice cluster token")
 

@@ -36,7 +36,7 @@ type Job struct {
 	Started time.Time     // start of the recording; zero means the start of its first part
 	Rejoin  time.Duration // a publisher that was absent for longer starts a new part
 	Torn    spool.Reason  // reason to report for unterminated spool files; "" means spool.Killed
-	// OnFrames, if not nil, is told of the frames that Finish holds in memory, as in spool.ReadMetered.
+	// OnFrames, if not nil, is told of the frames that Finish holds in memory, as in spool.Read.
 	OnFrames func(count int) error `json:"-"`
 }
 
@@ -53,7 +53,7 @@ type Result struct {
 func Finish(ctx context.Context, job Job) (res Result, err error) {
 	var files []*spool.File
 	for _, name := range job.Spools {
-		switch f, err := spool.ReadMetered(ctx, name, job.OnFrames); {
+		switch f, err := spool.Read(ctx, name, job.OnFrames); {
 		case errors.Is(err, spool.ErrUnreadable):
 			res.Omitted = errors.Join(res.Omitted, err)
 		case err != nil:

@@ -21,16 +21,10 @@ const (
 	maxJPEG = 4 << 20
 )
 
-// Thumbnail runs ffmpeg to create a JPEG of at most 480 by 480 pixels from an early
-// keyframe of the part in dir, and sets p.Thumbnail. It does nothing for a part without
-// video, and fails for video with more pixels than 4096 by 2160.
-func Thumbnail(ctx context.Context, program, dir string, p *Part) error {
-	return ThumbnailWithin(ctx, program, 0, dir, p)
-}
-
-// ThumbnailWithin is like Thumbnail for video of up to maxPixels, as width times height.
-// Zero means the limit of Thumbnail.
-func ThumbnailWithin(ctx context.Context, program string, maxPixels int, dir string, p *Part) error {
+// Thumbnail runs ffmpeg to create a JPEG of at most 480 by 480 pixels from an early keyframe of
+// the part in dir, and sets p.Thumbnail. It does nothing for a part without video, and fails for
+// video with more than maxPixels, as width times height. Zero means 4096 by 2160.
+func Thumbnail(ctx context.Context, program string, maxPixels int, dir string, p *Part) error {
 	if p.Tracks[0].Kind != spool.Video {
 		return nil
 	}

@@ -18,7 +18,7 @@ func TestThumbnailProgramGetsNoSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	part := &finisher.Part{Tracks: []finisher.Track{{Kind: spool.Video}}}
-	if err := finisher.Thumbnail(t.Context(), program, dir, part); err != nil {
+	if err := finisher.Thumbnail(t.Context(), program, 0, dir, part); err != nil {
 		t.Fatal(err)
 	}
 	env, err := os.ReadFile(filepath.Join(dir, part.Thumbnail))

@@ -61,7 +61,7 @@ func recordWithDerived(t *testing.T, allLayers, derive bool) (streams []string) 
 		}
 		names, _ := filepath.Glob(filepath.Join(dir, "*"))
 		for _, name := range names {
-			f, err := spool.Read(t.Context(), name)
+			f, err := spool.Read(t.Context(), name, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -86,7 +86,7 @@ func TestDiskFallsBehind(t *testing.T) {
 		if res := r.Wait(); res.Err != nil || waiting > maxBacklog+1<<20 {
 			t.Fatalf("got %+v; %d bytes waited", res, waiting)
 		}
-		f, err := spool.Read(t.Context(), filepath.Join(dir, spool.Name(0, 1)))
+		f, err := spool.Read(t.Context(), filepath.Join(dir, spool.Name(0, 1)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func stall(r *Recorder, d time.Duration) {
 
 func wantHole(t *testing.T, dir string, want spool.Reason) {
 	t.Helper()
-	f, err := spool.Read(t.Context(), filepath.Join(dir, spool.Name(0, 1)))
+	f, err := spool.Read(t.Context(), filepath.Join(dir, spool.Name(0, 1)), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

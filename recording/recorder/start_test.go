@@ -52,7 +52,7 @@ func TestLateRecorderKeepsOrReportsTheStart(t *testing.T) {
 				r.Stop(Stopped)
 				r.Wait()
 				names, _ := filepath.Glob(filepath.Join(dir, "*"))
-				f, err := spool.Read(t.Context(), names[0])
+				f, err := spool.Read(t.Context(), names[0], nil)
 				if err != nil {
 					t.Fatal(err)
 				}

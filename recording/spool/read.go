@@ -93,13 +93,10 @@ func Gone(names []string) string {
 	return ""
 }
 
-// Read reads all intact clusters of a file, including those that follow damage. It
-// returns ErrUnreadable if the header is invalid.
-func Read(ctx context.Context, name string) (*File, error) { return ReadMetered(ctx, name, nil) }
-
-// ReadMetered is like Read, but tells onFrames, unless that is nil, how many frames each cluster has
-// added. It stops with the first error of onFrames.
-func ReadMetered(ctx context.Context, name string, onFrames func(count int) error) (*File, error) {
+// Read reads all intact clusters of a file, including those that follow damage. It returns
+// ErrUnreadable if the header is invalid. It tells onFrames, unless that is nil, how many frames each
+// cluster has added, and stops with the first error of onFrames.
+func Read(ctx context.Context, name string, onFrames func(count int) error) (*File, error) {
 	file, err := osfile.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("spool: %w", err)

@@ -74,7 +74,7 @@ func TestLongRunsAreSplit(t *testing.T) {
 	video := run(1, vp8, 0, 50, holes...)
 	video.Units[33].Track = &frames.Track{Width: 64, Height: 48}
 	name := write(t, []spool.Run{video, run(2, audio, 15, 45)})[0]
-	f, data := must(spool.Read(t.Context(), name)), must(os.ReadFile(name))
+	f, data := must(spool.Read(t.Context(), name, nil)), must(os.ReadFile(name))
 	if f.Head != head || !f.Whole || f.Damages != 0 || f.Clusters != 5+1 || len(f.Sum) != 64 || len(f.Streams) != 2 {
 		t.Fatalf("got %+v", f)
 	}
@@ -104,7 +104,7 @@ func TestNewFileOnTrackChange(t *testing.T) {
 		[]spool.Run{run(3, vp8, 20, 25), run(2, audio, 5, 9)},
 		[]spool.Run{run(4, vp9, 30, 35)},
 	) {
-		f := must(spool.Read(t.Context(), name))
+		f := must(spool.Read(t.Context(), name, nil))
 		var ids []int
 		for _, s := range f.Streams {
 			ids = append(ids, s.ID)
@@ -133,7 +133,7 @@ func TestEveryByteDamaged(t *testing.T) {
 		data := bytes.Clone(good)
 		data[i] ^= 0x10
 		must(file.WriteAt(data, 0))
-		f, err := spool.Read(t.Context(), name)
+		f, err := spool.Read(t.Context(), name, nil)
 		if errors.Is(err, spool.ErrUnreadable) {
 			continue
 		}
@@ -161,7 +161,7 @@ func TestTruncationAtEveryOffset(t *testing.T) {
 		if err := os.Truncate(name, size); err != nil {
 			t.Fatal(err)
 		}
-		f, err := spool.Read(t.Context(), name)
+		f, err := spool.Read(t.Context(), name, nil)
 		if clusters == 0 && size > 0 && errors.Is(err, spool.ErrUnreadable) {
 			continue // truncated within the header
 		}
@@ -175,7 +175,7 @@ func TestTruncationAtEveryOffset(t *testing.T) {
 func TestReadHonoursContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := spool.Read(ctx, write(t, []spool.Run{run(1, vp8, 0, 20)})[0]); !errors.Is(err, context.Canceled) {
+	if _, err := spool.Read(ctx, write(t, []spool.Run{run(1, vp8, 0, 20)})[0], nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

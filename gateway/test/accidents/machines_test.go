@@ -183,6 +183,7 @@ func (w *world) replaceRegistry(backup []byte) {
 		w.must(os.RemoveAll(filepath.Join(m.cfg.Data, "registry")))
 	}
 	if backup != nil {
-		w.must(cluster.Restore(filepath.Join(w.machines[0].cfg.Data, "registry"), bytes.NewReader(backup)))
+		_, err := cluster.RestoreBackup(filepath.Join(w.machines[0].cfg.Data, "registry"), bytes.NewReader(backup))
+		w.must(err)
 	}
 }

@@ -40,7 +40,8 @@ func TestBackup(t *testing.T) {
 		data := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(want.Time))
-			must(t, cluster.Restore(filepath.Join(data, "registry"), bytes.NewReader(readFile(t, dir, "backup.db"))))
+			_, err := cluster.RestoreBackup(filepath.Join(data, "registry"), bytes.NewReader(readFile(t, dir, "backup.db")))
+			must(t, err)
 		})
 		replay(t, startAt(t, want.Time, dir, func(c *gateway.Config) { c.Data = data }), want.Registry)
 	})

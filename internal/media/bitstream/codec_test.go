@@ -91,7 +91,7 @@ func TestScanNAL(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			s := c.scan(c.in)
-			if s.Intra != c.intra || s.Starts() != c.starts || string(s.SPS) != c.sps || string(s.PPS) != c.pps || string(s.VPS) != c.vps {
+			if s.Intra != c.intra || (s.Intra || s.SPS != nil || s.VPS != nil) != c.starts || string(s.SPS) != c.sps || string(s.PPS) != c.pps || string(s.VPS) != c.vps {
 				t.Errorf("got %+v", s)
 			}
 		})

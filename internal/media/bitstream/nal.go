@@ -10,10 +10,6 @@ type NALs struct {
 	Intra         bool     // IDR, for H265 any IRAP picture
 }
 
-// Starts reports whether the packet may be the first of a keyframe. Parameter sets also
-// precede other pictures, so only Intra proves a keyframe.
-func (s *NALs) Starts() bool { return s.Intra || s.SPS != nil || s.VPS != nil }
-
 // ScanH264 scans an H264 RTP payload (RFC 6184 section 5).
 func ScanH264(b []byte) (s NALs) {
 	const stapA, fuA = 24, 28

@@ -167,7 +167,7 @@ func TestMoveTo(t *testing.T) {
 			if st := plane.Stats(); len(pipe.got) != 2 || st.Dropped != 1 {
 				t.Fatalf("got %d datagrams and %d dropped, want 2 and 1", len(pipe.got), st.Dropped)
 			}
-			v.Move(viewerAddr)
+			v.MoveFrom(netip.Addr{}, viewerAddr)
 			s.Write(src.packet(base+4, 0, "UDP again"))
 			plane.flushAll()
 			for _, ciphertext := range pipe.got {

@@ -469,7 +469,7 @@ func (s *stress) runViewer(i int) {
 			}
 			bind("video", s.tracks[1+mrand.N(3)])
 		case 1:
-			v.Move(e.addrs[mrand.N(2)])
+			v.MoveFrom(netip.Addr{}, e.addrs[mrand.N(2)])
 		case 2:
 			v.RequestKeyframe()
 		case 3:

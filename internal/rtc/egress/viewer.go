@@ -147,9 +147,6 @@ func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
 	return err
 }
 
-// Move changes the address that media is sent to.
-func (v *Viewer) Move(addr netip.AddrPort) { v.MoveFrom(netip.Addr{}, addr) }
-
 // MoveFrom is like Move but also sets the source address, for sockets bound to all
 // local addresses. If local is zero, the routing table selects it.
 func (v *Viewer) MoveFrom(local netip.Addr, addr netip.AddrPort) {

@@ -39,7 +39,7 @@ func TestViewerLifecycle(t *testing.T) {
 	client.take()
 
 	moved := netip.MustParseAddrPort("[2001:db8::1]:6000")
-	v.Move(moved)
+	v.MoveFrom(netip.Addr{}, moved)
 	s.Write(src.packet(base+1, 960, "2"))
 	if got := client.take(); len(got) != 1 || got[0].to != moved {
 		t.Errorf("got %d datagrams, want one to the new address", len(got))

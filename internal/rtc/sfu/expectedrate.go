@@ -71,19 +71,6 @@ func (rs *Rooms) ExpectedFlow(p Playback) Flow {
 	return s.flow(time.Now())
 }
 
-// ViewerRates returns the sum of the expected rates of the started subscriptions, including
-// those that wait for a publisher. For each of them whose session is a key of started, it
-// sets the value to true. It visits every subscription.
-func (rs *Rooms) ViewerRates(started map[string]bool) (total int64) {
-	for _, f := range rs.Flows() {
-		total += f.Rate
-		if _, asked := started[f.Session]; asked {
-			started[f.Session] = true
-		}
-	}
-	return total
-}
-
 // Flows returns the flow of each started subscription, including those that wait for a publisher.
 func (rs *Rooms) Flows() (flows []Flow) {
 	for _, r := range rs.occupiedRooms() {

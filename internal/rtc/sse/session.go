@@ -55,14 +55,6 @@ func (s *Session) isState(t Type) bool {
 	return slices.Contains(s.States, t) || s.Gauge != nil && s.Gauge.Type == t
 }
 
-// Emit queues an event for all streams that subscribe to its type. data is encoded as
-// JSON.
-func (s *Session) Emit(kind Type, data any) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.put(kind, data)
-}
-
 // Stand is like Emit, but also retains the event, so that streams opened later begin
 // with it. It replaces a retained event of the same type.
 func (s *Session) Stand(kind Type, data any) error {

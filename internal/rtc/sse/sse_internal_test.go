@@ -314,3 +314,11 @@ func TestGaugeEmitsOnlyChanges(t *testing.T) {
 		t.Error("a stream without the type has the gauge")
 	}
 }
+
+// Emit queues an event for all streams that subscribe to its type. data is encoded as
+// JSON.
+func (s *Session) Emit(kind Type, data any) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.put(kind, data)
+}

@@ -48,3 +48,10 @@ func (s Socket) HandleCommand(text []byte) ([]byte, error) { return NewCommands(
 
 // SetUnknownBytes changes the byte budget of unknown rooms.
 func (h *Hub) SetUnknownBytes(n int) { h.unknown.maxBytes = n }
+
+// SetLocked is SetSettings for the lock alone.
+func (h *Hub) SetLocked(room string, locked bool) {
+	settings := h.settings(room)
+	settings.Locked = locked
+	h.SetSettings(room, settings)
+}

@@ -201,13 +201,6 @@ func (h *Hub) SetSettings(room string, settings Settings) {
 	}
 }
 
-// SetLocked is SetSettings for the lock alone.
-func (h *Hub) SetLocked(room string, locked bool) {
-	settings := h.settings(room)
-	settings.Locked = locked
-	h.SetSettings(room, settings)
-}
-
 func (h *Hub) settings(room string) (known Settings) {
 	if l, _ := h.lockLog(room, false, 0); l != nil {
 		if !l.endReason {

@@ -139,21 +139,6 @@ func (m *Monitor) sample(now time.Time) (idle bool) {
 	return idle
 }
 
-// Admit admits a session, or returns the reason for refusing it. After an admission the
-// caller must call done once the offer is answered or has failed. From then on the
-// session is counted through Source.Census.
-func (m *Monitor) Admit(role Role) (done func(), reason Reason) {
-	m.wake()
-	now := time.Now()
-	m.mu.Lock()
-	reason, changed := m.controller.admit(role, m.request(now))
-	if reason == ReasonNone {
-		m.pending[role]++
-	}
-	m.mu.Unlock()
-	return m.report(role, reason, changed), reason
-}
-
 // Wait is like Admit, but lets a session wait for up to 2 s if it is expected to fit once the
 // present joins are over. If ctx ends first, it returns ReasonJoins and counts no refusal.
 func (m *Monitor) Wait(ctx context.Context, role Role) (done func(), reason Reason) {

@@ -17,8 +17,11 @@ import (
 // frame, and what the others measured.
 func joinInBurst(t *testing.T, s *show, b *gatewaytest.Browser, others int) (time.Duration, bench.Step) {
 	t.Helper()
-	c := bench.DefaultConfig()
-	c.WHEP, c.Viewers, c.Parallel, c.Duration, c.Settle = s.node.URL+"/whep/demo", []int{others}, others, time.Second, time.Second
+	c := bench.Config{
+		WHEP: s.node.URL + "/whep/demo", Viewers: []int{others}, Parallel: others, Duration: time.Second, Settle: time.Second,
+		Bitrate: 2_500_000, SRTP: []string{"cm", "gcm256", "gcm128"}, Sample: 10, JoinTimeout: 20 * time.Second,
+		ServerCore: -1, MaxLatency: 250 * time.Millisecond,
+	}
 	var crowd sync.WaitGroup
 	defer crowd.Wait()
 	var step bench.Step

@@ -226,7 +226,7 @@ func TestBackup(t *testing.T) {
 		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 	}
 	dir := t.TempDir()
-	if err := registry.Restore(filepath.Join(dir, "registry"), strings.NewReader(resp.Body)); err != nil {
+	if _, err := registry.RestoreBackup(filepath.Join(dir, "registry"), strings.NewReader(resp.Body)); err != nil {
 		t.Fatal(err)
 	}
 	again := fixture.Start(t, func(c *gateway.Config) { c.Data = dir })

@@ -73,7 +73,7 @@ func (s *site) restore(backup string) {
 	dir := filepath.Join(s.cfg.Data, "registry")
 	err := os.RemoveAll(dir)
 	if err == nil && backup != "" {
-		err = cluster.Restore(dir, strings.NewReader(backup))
+		_, err = cluster.RestoreBackup(dir, strings.NewReader(backup))
 	}
 	if err != nil {
 		s.T.Fatal(err)

@@ -167,13 +167,6 @@ func (p *Packager) Object(ctx context.Context, name string) ([]byte, error) {
 // Generation returns the random name of the stream, under which a name never has two contents.
 func (p *Packager) Generation() string { return p.window.generation }
 
-// TargetDuration returns the target duration, which is final once a playlist exists.
-func (p *Packager) TargetDuration() time.Duration {
-	p.window.mu.RLock()
-	defer p.window.mu.RUnlock()
-	return p.window.target
-}
-
 // HasMediaBefore reports whether a segment that is still served begins before a time.
 func (p *Packager) HasMediaBefore(t time.Time) bool {
 	p.window.mu.RLock()
