@@ -281,7 +281,7 @@ func (t *T) openLive(a *Agent) {
 	}
 	var resp *Response
 	live := t.Until(connectTimeout, func() bool {
-		resp = t.PostOffer(t.Room.WHEP, a.Offer)
+		resp = t.postOffer(t.Room.WHEP, a.Offer)
 		return resp.Status == http.StatusCreated || a.optional && resp.Status >= 500
 	})
 	live = live && resp.Status == http.StatusCreated

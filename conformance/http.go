@@ -203,10 +203,10 @@ func (t *T) Want(r *Response, expected string, in Codes) bool {
 	return false
 }
 
-// WantChoice is like Want for cases where the standard allows several statuses. A
+// wantChoice is like Want for cases where the standard allows several statuses. A
 // strict check requires ours; otherwise any status in the set passes. class describes
 // the set, optionally followed by " to " and a description of the request.
-func (t *T) WantChoice(r *Response, ours int, class string, in Codes) bool {
+func (t *T) wantChoice(r *Response, ours int, class string, in Codes) bool {
 	if t.Strict() {
 		expected := fmt.Sprint(ours)
 		if _, what, ok := strings.Cut(class, " to "); ok {

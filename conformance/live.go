@@ -53,7 +53,7 @@ func waitLive(ctx context.Context, target *Target, room Room) error {
 	retry := time.NewTicker(50 * time.Millisecond)
 	defer retry.Stop()
 	for {
-		r, err := sendFollowing(ctx, client, Request{Method: http.MethodPost, URL: room.WHEP, Type: typeSDP, Body: PlayOffer()}, target.Token)
+		r, err := sendFollowing(ctx, client, Request{Method: http.MethodPost, URL: room.WHEP, Type: typeSDP, Body: playOffer()}, target.Token)
 		switch {
 		case err != nil:
 			return fmt.Errorf("conformance: probe for a live publisher: %w", err)

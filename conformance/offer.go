@@ -63,9 +63,9 @@ func Offer(sections ...Media) string {
 // PublishOffer returns an Opus and H264 offer that every WHIP server must accept.
 func PublishOffer() string { return Offer(opusSection("sendonly"), h264Section("sendonly")) }
 
-// PlayOffer returns an offer that every WHEP server must accept when the room has an
+// playOffer returns an offer that every WHEP server must accept when the room has an
 // H264 publisher or none.
-func PlayOffer() string { return Offer(opusSection("recvonly"), h264Section("recvonly")) }
+func playOffer() string { return Offer(opusSection("recvonly"), h264Section("recvonly")) }
 
 // Edit replaces every occurrence of old in offer. It panics if there is none, because
 // the check would otherwise test an unmodified offer.
@@ -76,8 +76,8 @@ func Edit(offer, old, replacement string) string {
 	return strings.ReplaceAll(offer, old, replacement)
 }
 
-// DropLines removes the lines that begin with prefix.
-func DropLines(offer, prefix string) string {
+// dropLines removes the lines that begin with prefix.
+func dropLines(offer, prefix string) string {
 	var b strings.Builder
 	for line := range strings.SplitAfterSeq(offer, "\n") {
 		if !strings.HasPrefix(line, prefix) {
@@ -92,18 +92,18 @@ func DropLines(offer, prefix string) string {
 func onlyTagged(prefix string) func(offer string) string {
 	return func(offer string) string {
 		head, second, _ := strings.Cut(offer, "m=video")
-		return head + "m=video" + DropLines(second, prefix)
+		return head + "m=video" + dropLines(second, prefix)
 	}
 }
 
-// TrickleOf returns a trickle fragment with the offer's credentials and one candidate.
-func TrickleOf(offer string) string {
+// trickleOf returns a trickle fragment with the offer's credentials and one candidate.
+func trickleOf(offer string) string {
 	return Fragment(sdpLine(offer, "a=ice-ufrag:"), sdpLine(offer, "a=ice-pwd:"), sdpLine(offer, "a=mid:"),
 		"a=candidate:1 1 udp 2130706431 127.0.0.1 40000 typ host\r\n")
 }
 
-// RestartOf returns an ICE restart fragment with new credentials for the offer.
-func RestartOf(offer string) string {
+// restartOf returns an ICE restart fragment with new credentials for the offer.
+func restartOf(offer string) string {
 	return Fragment(randomText(4), randomText(12), sdpLine(offer, "a=mid:"), "")
 }
 

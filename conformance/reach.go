@@ -17,7 +17,7 @@ func (t *Target) checkReachable(ctx context.Context, client *http.Client) error 
 	}{
 		{"--whip", own.WHIP, PublishOffer(), Is(http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented)},
 		// Several servers return 404 to viewers when no publisher is live.
-		{"--whep", own.WHEP, PlayOffer(), Is(http.StatusMethodNotAllowed, http.StatusNotImplemented)},
+		{"--whep", own.WHEP, playOffer(), Is(http.StatusMethodNotAllowed, http.StatusNotImplemented)},
 	} {
 		if e.url == "" {
 			continue

@@ -38,7 +38,7 @@ func redirectChecks() []Check {
 			ID: "WHEP-LB-02", Section: "WHEP 4.7", Level: Choice, Stage: Live,
 			What: "a viewer is redirected with 307, to an absolute URL that needs no Authorization",
 			Run: func(t *T) {
-				r := t.postForRedirect(t.Room.WHEP, PlayOffer())
+				r := t.postForRedirect(t.Room.WHEP, playOffer())
 				t.wantRedirect(r)
 				t.wantAcceptedAnonymously(r)
 			},
@@ -47,9 +47,9 @@ func redirectChecks() []Check {
 			ID: "WHEP-LB-04", Section: "WHEP 4.7", Level: Client, Stage: Live,
 			What: "a viewer's session is reached without redirects",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
+				s := t.openViewer(playOffer())
 				for _, r := range []*Response{
-					t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")), t.Do(Request{Method: http.MethodGet, URL: s.URL}), t.Delete(s),
+					t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*")), t.Do(Request{Method: http.MethodGet, URL: s.URL}), t.Delete(s),
 				} {
 					t.Want(r, "no redirect", func(status int) bool { return status < 300 || status >= 400 })
 				}
@@ -59,7 +59,7 @@ func redirectChecks() []Check {
 			ID: "WHEP-HTTP-08", Section: "Sluice", Level: Choice, Stage: Live,
 			What: "HEAD is not redirected even where viewers are, because players cache the response",
 			Run: func(t *T) {
-				t.postForRedirect(t.Room.WHEP, PlayOffer())
+				t.postForRedirect(t.Room.WHEP, playOffer())
 				t.Want(t.Do(Request{Method: http.MethodHead, URL: t.Room.WHEP}), "200", Is(http.StatusOK))
 			},
 		},
@@ -92,7 +92,7 @@ func (t *T) followRedirect(r *Response, change ...func(*Request)) *Response {
 }
 
 func (t *T) wantRedirect(r *Response) {
-	t.WantChoice(r, http.StatusTemporaryRedirect, "307 or 308", Is(http.StatusTemporaryRedirect, http.StatusPermanentRedirect))
+	t.wantChoice(r, http.StatusTemporaryRedirect, "307 or 308", Is(http.StatusTemporaryRedirect, http.StatusPermanentRedirect))
 	if to, err := url.Parse(r.Header.Get("Location")); err != nil || !to.IsAbs() || to.Host == "" {
 		t.Errorf("expected an absolute URL, got %q", r.Header.Get("Location"))
 	}

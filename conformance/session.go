@@ -13,9 +13,9 @@ type Session struct {
 	Created   *Response
 }
 
-// PostOffer posts an offer to an endpoint and follows redirects. Any resulting session
+// postOffer posts an offer to an endpoint and follows redirects. Any resulting session
 // is deleted when the check ends.
-func (t *T) PostOffer(endpoint, offer string, change ...func(*Request)) *Response {
+func (t *T) postOffer(endpoint, offer string, change ...func(*Request)) *Response {
 	return t.offer(t.follow, endpoint, offer, change)
 }
 
@@ -47,10 +47,10 @@ func (t *T) deleteOnCleanup(r *Response) {
 	})
 }
 
-// postAndDelete is like PostOffer but deletes the session immediately, because many
+// postAndDelete is like postOffer but deletes the session immediately, because many
 // servers allow only one publisher per room.
 func (t *T) postAndDelete(endpoint, offer string, change ...func(*Request)) *Response {
-	r := t.PostOffer(endpoint, offer, change...)
+	r := t.postOffer(endpoint, offer, change...)
 	if at := r.Location(); at != "" && r.Status == http.StatusCreated {
 		t.Delete(&Session{URL: at})
 	}
@@ -63,10 +63,10 @@ func (t *T) cleanupSession(at string) {
 	_, _ = send(t.cleanupCtx, t.client, Request{Method: http.MethodDelete, URL: at}, t.Token())
 }
 
-// Open is like PostOffer but ends the check with a failure unless the offer is
+// Open is like postOffer but ends the check with a failure unless the offer is
 // accepted.
 func (t *T) Open(endpoint, offer string, change ...func(*Request)) *Session {
-	return t.sessionOf(t.PostOffer(endpoint, offer, change...), offer)
+	return t.sessionOf(t.postOffer(endpoint, offer, change...), offer)
 }
 
 // sessionOf returns the session of a 201 response. It ends the check with a failure for
@@ -106,10 +106,10 @@ func (t *T) Delete(s *Session) *Response {
 	return r
 }
 
-// WantIntact fails the check unless the session still accepts a trickle fragment with
+// wantIntact fails the check unless the session still accepts a trickle fragment with
 // its ETag.
-func (t *T) WantIntact(s *Session) {
-	r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
+func (t *T) wantIntact(s *Session) {
+	r := t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*"))
 	if unsupported(r) || r.Status == http.StatusUnprocessableEntity && !t.Strict() {
 		return // no PATCH support, or only restarts, where a live session returns 422 (RFC 9725 section 4.3.1)
 	}

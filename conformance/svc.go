@@ -81,7 +81,7 @@ func spatialOf(payload []byte) int {
 
 func checkSVC(t *T) {
 	a := t.agent([]Media{opusSection("sendonly"), vp9Section("sendonly")})
-	resp := t.PostOffer(t.Room.WHIP, a.Offer)
+	resp := t.postOffer(t.Room.WHIP, a.Offer)
 	if unprocessable(resp.Status) {
 		t.Skipf("the server does not support VP9: %v", resp)
 	}

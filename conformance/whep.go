@@ -11,7 +11,7 @@ import (
 // openViewer opens a viewer session in a live room. It ends the check with a failure if
 // the offer is refused.
 func (t *T) openViewer(offer string, change ...func(*Request)) *Session {
-	resp := t.PostOffer(t.Room.WHEP, offer, change...)
+	resp := t.postOffer(t.Room.WHEP, offer, change...)
 	if t.Room.WHIP == "" && (resp.Status == http.StatusConflict || resp.Status == http.StatusNotFound) {
 		t.Skipf("no publisher is live, and there is no WHIP endpoint to start one")
 	}

@@ -34,7 +34,7 @@ func whepAnswerChecks() []Check {
 				return slices.Concat(candidateFaults(a), credentialFaults(a), fingerprintFaults(a))
 			})),
 		row(6, "WHEP 4.6", Must, "a lite server declares ice-lite, and the server responds at its candidates",
-			func(t *T) { t.wantLiteDeclared(t.openViewer(PlayOffer())) }),
+			func(t *T) { t.wantLiteDeclared(t.openViewer(playOffer())) }),
 		row(7, "RFC 8842 5.3", Must, "the answer's DTLS role complements the offer's, and setup:active is accepted", checkPlaySetups),
 		row(8, "Sluice", Choice, "candidates are ordered for simple clients, use component 1 and end with end-of-candidates, in at most 8 KiB",
 			func(t *T) {
@@ -62,11 +62,11 @@ func whepAnswerChecks() []Check {
 // offer. Only the plainest form must be accepted.
 func eachPlayAnswer(validate func(t *T, offer, answer *description) []string) func(*T) {
 	return func(t *T) {
-		s := t.openViewer(PlayOffer())
+		s := t.openViewer(playOffer())
 		t.wantSections(parseSDP(s.Answer))
 		t.reportFaults(validate(t, parseSDP(s.Offer), parseSDP(s.Answer)))
 		for _, offer := range []string{browserOffer("recvonly"), bundleOnly(browserOffer("recvonly"))} {
-			if r := t.PostOffer(t.Room.WHEP, offer); r.Status == http.StatusCreated {
+			if r := t.postOffer(t.Room.WHEP, offer); r.Status == http.StatusCreated {
 				t.reportFaults(validate(t, parseSDP(offer), parseSDP(r.Body)))
 			}
 		}
@@ -135,7 +135,7 @@ func checkOneOfAKind(t *T) {
 	for _, kind := range []func(string) Media{h264Section, opusSection} {
 		first, second := kind("recvonly"), kind("recvonly")
 		first.MID, second.MID = "0", "1"
-		r := t.PostOffer(t.Room.WHEP, Offer(first, second))
+		r := t.postOffer(t.Room.WHEP, Offer(first, second))
 		if r.Status != http.StatusCreated {
 			t.Want(r, "201 or 4xx", ClientError)
 			continue
@@ -148,8 +148,8 @@ func checkOneOfAKind(t *T) {
 
 func checkPlaySetups(t *T) {
 	for _, role := range []string{"actpass", "active", "passive"} {
-		offer := Edit(PlayOffer(), "a=setup:actpass", "a=setup:"+role)
-		r := t.PostOffer(t.Room.WHEP, offer)
+		offer := Edit(playOffer(), "a=setup:actpass", "a=setup:"+role)
+		r := t.postOffer(t.Room.WHEP, offer)
 		if r.Status != http.StatusCreated {
 			if role != "passive" || t.Strict() {
 				t.Errorf("setup:%s: expected 201, got %v", role, r)
@@ -169,7 +169,7 @@ func checkLateTrack(t *T) {
 	a.keepAlive(2 * time.Second)
 	a.start(opusFeed())
 	t.waitRoomLive()
-	if n := len(parseSDP(t.openViewer(PlayOffer()).Answer).sending()); n != 2 {
+	if n := len(parseSDP(t.openViewer(playOffer()).Answer).sending()); n != 2 {
 		t.strictErrorf("expected audio and video to be accepted while only audio is published, got %d sections", n)
 	}
 }
@@ -207,7 +207,7 @@ func checkCodecsKept(t *T) {
 	if !t.suite.roomPerCheck {
 		return
 	}
-	idle := t.PostOffer(t.suite.target.room("i"+randomText(5)).WHEP, browserOffer("recvonly"))
+	idle := t.postOffer(t.suite.target.room("i"+randomText(5)).WHEP, browserOffer("recvonly"))
 	if idle.Status != http.StatusCreated {
 		return // the server does not let viewers wait
 	}

@@ -17,7 +17,7 @@ const offerLifetime = 30 * time.Second
 func (t *T) counterOffer() *Response {
 	var r *Response
 	for _, offer := range []string{Offer(vp8Section()), Offer(opusSection("sendonly"), h264Section("sendonly"))} {
-		r = t.PostOffer(t.Room.WHEP, offer, header("Prefer", "whep-counter-offer"))
+		r = t.postOffer(t.Room.WHEP, offer, header("Prefer", "whep-counter-offer"))
 		if r.Status == http.StatusNotAcceptable {
 			return r
 		}
@@ -140,7 +140,7 @@ func whepCounterChecks() []Check {
 			What: "the 406 has the same links as a 201, because its player never receives a 201",
 			Run: func(t *T) {
 				r := t.validCounterOffer()
-				for _, l := range t.openViewer(PlayOffer()).Created.Links() {
+				for _, l := range t.openViewer(playOffer()).Created.Links() {
 					if len(l.Rel) > 0 && len(r.linksOf(l.Rel[0])) == 0 {
 						t.strictErrorf("expected a link of the type %s on the 406, got none", l.Rel[0])
 					}
@@ -210,9 +210,9 @@ func counterTags(t *T) {
 func counterUnsolicited(t *T) {
 	for _, offer := range []string{
 		Offer(vp8Section()), Offer(opusSection("sendonly"), h264Section("sendonly")),
-		DropLines(PlayOffer(), "a=group"), PlayOffer(), browserOffer("recvonly"),
+		dropLines(playOffer(), "a=group"), playOffer(), browserOffer("recvonly"),
 	} {
-		if r := t.PostOffer(t.Room.WHEP, offer); r.Status == http.StatusNotAcceptable {
+		if r := t.postOffer(t.Room.WHEP, offer); r.Status == http.StatusNotAcceptable {
 			t.Errorf("expected a status other than 406, got %v", r)
 		}
 	}

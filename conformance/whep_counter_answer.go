@@ -20,7 +20,7 @@ func whepCounterAnswerChecks() []Check {
 			Run: func(t *T) {
 				s := t.pendingSession(t.counterOffer())
 				for _, bad := range []string{"hello", "v=0\r\n"} {
-					t.WantChoice(t.patchAnswer(s, bad), http.StatusBadRequest, "4xx", ClientError)
+					t.wantChoice(t.patchAnswer(s, bad), http.StatusBadRequest, "4xx", ClientError)
 				}
 				t.Want(t.patchAnswer(s, answerTo(s.Offer, "recvonly")), "204 to a valid answer afterwards", Is(http.StatusNoContent))
 			},
@@ -36,7 +36,7 @@ func whepCounterAnswerChecks() []Check {
 			Run: func(t *T) {
 				s := t.pendingSession(t.counterOffer())
 				for _, direction := range []string{"sendonly", "inactive"} {
-					t.WantChoice(t.patchAnswer(s, answerTo(s.Offer, direction)), http.StatusUnprocessableEntity, "4xx to "+direction, ClientError)
+					t.wantChoice(t.patchAnswer(s, answerTo(s.Offer, direction)), http.StatusUnprocessableEntity, "4xx to "+direction, ClientError)
 				}
 				t.Want(t.patchAnswer(s, answerTo(s.Offer, "recvonly")), "204 to recvonly afterwards", Is(http.StatusNoContent))
 			},
@@ -52,8 +52,8 @@ func whepCounterAnswerChecks() []Check {
 			Run: func(t *T) {
 				s := t.pendingSession(t.counterOffer())
 				answer := answerTo(s.Offer, "recvonly")
-				r := t.Patch(s, TrickleOf(answer), or(s.ETag, "*"))
-				t.WantChoice(r, http.StatusConflict, "4xx", ClientError)
+				r := t.Patch(s, trickleOf(answer), or(s.ETag, "*"))
+				t.wantChoice(r, http.StatusConflict, "4xx", ClientError)
 				t.Want(t.patchAnswer(s, answer), "204 to the answer afterwards", Is(http.StatusNoContent))
 			},
 		},
@@ -91,7 +91,7 @@ func answerInPart(t *T) {
 // is what follows the protocol in their m-lines.
 func rejectingFrom(index int, offer, format string) string {
 	sections := parseSDP(offer).sections
-	parts := strings.Split(DropLines(answerTo(offer, "recvonly"), "a=group:"), "\r\nm=")
+	parts := strings.Split(dropLines(answerTo(offer, "recvonly"), "a=group:"), "\r\nm=")
 	var accepted []string
 	for i := range sections {
 		if s := &sections[i]; i < index {
@@ -107,7 +107,7 @@ func rejectingFrom(index int, offer, format string) string {
 }
 
 func answerUnsolicited(t *T) {
-	plain := t.openViewer(PlayOffer())
+	plain := t.openViewer(playOffer())
 	r := t.patchAnswer(plain, answerTo(plain.Answer, "recvonly"))
 	t.Want(r, "422 to an answer in a session that the player offered", Is(http.StatusUnprocessableEntity))
 	s := t.tryPendingSession()
@@ -136,7 +136,7 @@ func answerPrecondition(t *T) {
 // tryPendingSession returns the session of a counter-offer, or nil if the server makes
 // none.
 func (t *T) tryPendingSession() *Session {
-	r := t.PostOffer(t.Room.WHEP, Offer(vp8Section()), header("Prefer", "whep-counter-offer"))
+	r := t.postOffer(t.Room.WHEP, Offer(vp8Section()), header("Prefer", "whep-counter-offer"))
 	if r.Status != http.StatusNotAcceptable {
 		return nil
 	}

@@ -14,9 +14,9 @@ func whepDeleteChecks() []Check {
 			ID: "WHEP-DEL-01", Section: "WHEP 4.4", Level: Must, Stage: Live,
 			What: "DELETE ends the session",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
-				t.WantChoice(t.Delete(s), http.StatusOK, "2xx", Success)
-				r := t.Patch(s, TrickleOf(s.Offer), "*")
+				s := t.openViewer(playOffer())
+				t.wantChoice(t.Delete(s), http.StatusOK, "2xx", Success)
+				r := t.Patch(s, trickleOf(s.Offer), "*")
 				if !unsupported(r) { // otherwise live sessions get the same status
 					t.Want(r, "404 or 410 to PATCH of a deleted session", Is(http.StatusNotFound, http.StatusGone))
 				}
@@ -26,26 +26,26 @@ func whepDeleteChecks() []Check {
 			ID: "WHEP-DEL-02", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
 			What: "DELETE ignores If-Match",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
+				s := t.openViewer(playOffer())
 				r := t.Do(Request{Method: http.MethodDelete, URL: s.URL}.With("If-Match", `"nope"`))
 				if r.Status == http.StatusMethodNotAllowed {
 					t.Skipf("the server does not support DELETE: %v", r)
 				}
-				t.WantChoice(r, http.StatusOK, "2xx", Success)
+				t.wantChoice(r, http.StatusOK, "2xx", Success)
 			},
 		},
 		{
 			ID: "WHEP-DEL-03", Section: "Sluice", Level: Choice, Stage: Live,
 			What: "DELETE may be repeated, and returns 404 for unknown sessions",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
+				s := t.openViewer(playOffer())
 				unknown := Is(http.StatusNotFound, http.StatusGone)
-				t.WantChoice(t.Delete(s), http.StatusOK, "2xx", Success)
-				t.WantChoice(t.Delete(s), http.StatusOK, "200 or 404 to a second DELETE", func(c int) bool { return Success(c) || unknown(c) })
+				t.wantChoice(t.Delete(s), http.StatusOK, "2xx", Success)
+				t.wantChoice(t.Delete(s), http.StatusOK, "200 or 404 to a second DELETE", func(c int) bool { return Success(c) || unknown(c) })
 				r := t.Delete(&Session{URL: unknownSession(s.URL)})
-				t.WantChoice(r, http.StatusNotFound, "404 to an unknown session", unknown)
+				t.wantChoice(r, http.StatusNotFound, "404 to an unknown session", unknown)
 				r = t.Delete(&Session{URL: s.URL[:strings.LastIndexByte(s.URL, '/')+1] + "x"})
-				t.WantChoice(r, http.StatusNotFound, "404 to a malformed session ID", unknown)
+				t.wantChoice(r, http.StatusNotFound, "404 to a malformed session ID", unknown)
 			},
 		},
 		{
@@ -62,10 +62,10 @@ func whepDeleteChecks() []Check {
 }
 
 func whepCORS(t *T) {
-	s := t.openViewer(PlayOffer(), header("Origin", origin))
+	s := t.openViewer(playOffer(), header("Origin", origin))
 	open := t.preflight(t.Room.WHEP, http.MethodPost, "authorization,content-type", origin)
 	t.wantPreflight(open, http.MethodPost, "content-type")
-	if !unsupported(t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))) {
+	if !unsupported(t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*"))) {
 		t.wantPreflight(t.preflight(s.URL, http.MethodPatch, "authorization,content-type,if-match", origin), http.MethodPatch, "content-type", "if-match")
 	}
 	t.wantPreflight(t.preflight(s.URL, http.MethodDelete, "authorization", origin), http.MethodDelete)
@@ -80,7 +80,7 @@ func whepCORS(t *T) {
 }
 
 func whepNoPermanentRedirect(t *T) {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	u, err := url.Parse(t.Room.WHEP)
 	if err != nil {
 		t.Fatalf("expected a URL, got %q", t.Room.WHEP)
@@ -105,9 +105,9 @@ func (t *T) wantNoRedirect(method, at string) {
 	r := Request{Method: method, URL: at}
 	switch method {
 	case http.MethodPost:
-		r.Type, r.Body = typeSDP, PlayOffer()
+		r.Type, r.Body = typeSDP, playOffer()
 	case http.MethodPatch:
-		r.Type, r.Body = typeFragment, TrickleOf(PlayOffer())
+		r.Type, r.Body = typeFragment, trickleOf(playOffer())
 	}
 	resp := t.Do(r)
 	if resp.Status == http.StatusMovedPermanently || resp.Status == http.StatusFound {

@@ -21,7 +21,7 @@ func whepEventChecks() []Check {
 			ID: "WHEP-SSE-01", Section: "WHEP events", Level: Must, Stage: Live,
 			What: "the 201 links to the events of the session",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
+				s := t.openViewer(playOffer())
 				if len(s.Created.linksOf(relEvents)) == 0 {
 					t.strictErrorf("expected a Link of the type %s in the 201, got %q", relEvents, s.Created.Header.Values("Link"))
 				}
@@ -104,7 +104,7 @@ func eventsWithoutBody(t *T) {
 // withEvents opens a viewer session in a live room and returns it with its events link.
 // It skips the check if there is no such link.
 func (t *T) withEvents() (*Session, *Link) {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	return s, t.eventsOf(s)
 }
 
@@ -275,7 +275,7 @@ func (t *T) deletedStream() string {
 	if r.Status == http.StatusMethodNotAllowed || r.Status == http.StatusNotImplemented {
 		t.Skipf("the server does not support DELETE of streams: %v", r)
 	}
-	t.WantChoice(r, http.StatusOK, "2xx", Success)
+	t.wantChoice(r, http.StatusOK, "2xx", Success)
 	return at
 }
 
@@ -299,7 +299,7 @@ func whepStreamsEnd(t *T) {
 // server lets viewers wait, otherwise after one has left.
 func whepNoInactiveFirst(t *T) {
 	const types = `["active","inactive"]`
-	r := t.PostOffer(t.Room.WHEP, PlayOffer())
+	r := t.postOffer(t.Room.WHEP, playOffer())
 	var link *Link
 	if r.Status == http.StatusCreated {
 		link = t.eventsOf(t.sessionOf(r, ""))

@@ -53,7 +53,7 @@ func whepHTTPChecks() []Check {
 			What: "players can probe a URL with HEAD before they have a token",
 			Run: func(t *T) {
 				r := t.Do(Request{Method: http.MethodHead, URL: t.Room.WHEP, Anonymous: true})
-				t.WantChoice(r, http.StatusOK, "2xx or 401", func(s int) bool { return Success(s) || s == http.StatusUnauthorized })
+				t.wantChoice(r, http.StatusOK, "2xx or 401", func(s int) bool { return Success(s) || s == http.StatusUnauthorized })
 			},
 		},
 		{
@@ -91,10 +91,10 @@ func whepProfile(t *T) {
 }
 
 func whepGet(t *T) {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	t.wantEmptySuccess(t.Room.WHEP)
 	t.wantEmptySuccess(s.URL)
-	t.WantIntact(s)
+	t.wantIntact(s)
 }
 
 // volatileHeaders may differ between two responses. They depend on the time or the
@@ -184,7 +184,7 @@ func (t *T) waitRoomLive() {
 }
 
 func whepOtherMethods(t *T) {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	some := false
 	for _, r := range []Request{
 		{Method: http.MethodPut, URL: t.Room.WHEP},
@@ -212,19 +212,19 @@ func whepOtherMethods(t *T) {
 			t.Errorf("%s on %s: expected 405, got %v", r.Method, where, resp)
 		}
 	}
-	t.WantIntact(s)
+	t.wantIntact(s)
 	if !some {
 		t.Skipf("the server never returns 405")
 	}
 }
 
 func whepErrors(t *T) {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	requests := map[string]Request{
-		"wrong type":      {Method: http.MethodPost, URL: t.Room.WHEP, Type: "text/plain", Body: PlayOffer()},
+		"wrong type":      {Method: http.MethodPost, URL: t.Room.WHEP, Type: "text/plain", Body: playOffer()},
 		"malformed offer": {Method: http.MethodPost, URL: t.Room.WHEP, Type: typeSDP, Body: "hello"},
-		"no If-Match":     {Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)},
-		"no such session": {Method: http.MethodPatch, URL: unknownSession(s.URL), Type: typeFragment, Body: TrickleOf(s.Offer)},
+		"no If-Match":     {Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)},
+		"no such session": {Method: http.MethodPatch, URL: unknownSession(s.URL), Type: typeFragment, Body: trickleOf(s.Offer)},
 	}
 	kinds := map[string]string{}
 	for name, request := range requests {

@@ -20,7 +20,7 @@ func whepIdleChecks() []Check {
 			ID: "WHEP-IDLE-02", Section: "WHEP 4.3.9", Level: Must, Stage: Idle,
 			What: "an endpoint that requires a live publisher returns 409 when there is none",
 			Run: func(t *T) {
-				r := t.PostOffer(t.Room.WHEP, PlayOffer())
+				r := t.postOffer(t.Room.WHEP, playOffer())
 				if r.Status == http.StatusCreated {
 					t.Skipf("the server lets viewers wait for a publisher")
 				}
@@ -61,7 +61,7 @@ func whepIdleChecks() []Check {
 // refusedIdle returns the 409 of a room without a publisher. It skips the check if the
 // server lets viewers wait.
 func (t *T) refusedIdle(change ...func(*Request)) *Response {
-	r := t.PostOffer(t.Room.WHEP, PlayOffer(), change...)
+	r := t.postOffer(t.Room.WHEP, playOffer(), change...)
 	switch r.Status {
 	case http.StatusConflict:
 	case http.StatusCreated:
@@ -102,7 +102,7 @@ func whepRetryAfter(t *T) {
 func whepRepeatedRetries(t *T) {
 	t.refusedIdle()
 	for n := range 30 {
-		r := t.PostOffer(t.Room.WHEP, PlayOffer())
+		r := t.postOffer(t.Room.WHEP, playOffer())
 		if !t.Want(r, "409, 429 or 503", Is(http.StatusConflict, http.StatusTooManyRequests, http.StatusServiceUnavailable)) {
 			return
 		}
@@ -114,7 +114,7 @@ func whepRepeatedRetries(t *T) {
 }
 
 func whepNoSuchRoom(t *T) {
-	if r := t.PostOffer(t.Room.WHEP, PlayOffer()); r.Status == http.StatusNotFound {
+	if r := t.postOffer(t.Room.WHEP, playOffer()); r.Status == http.StatusNotFound {
 		t.strictErrorf("expected no 404 for a room without a publisher, got %v", r)
 	}
 	u, err := url.Parse(t.Room.WHEP)
@@ -122,7 +122,7 @@ func whepNoSuchRoom(t *T) {
 		t.Fatalf("expected a URL, got %q", t.Room.WHEP)
 	}
 	u.Path = path.Join(path.Dir(u.Path), ".no room")
-	if r := t.PostOffer(u.String(), PlayOffer()); r.Status != http.StatusNotFound {
+	if r := t.postOffer(u.String(), playOffer()); r.Status != http.StatusNotFound {
 		t.strictErrorf("expected 404 for an invalid room name, got %v", r)
 	}
 }
@@ -133,7 +133,7 @@ func whepNotLiveIsNotBusy(t *T) {
 		t.strictErrorf("expected the problem type not-live, got %q", idle)
 	}
 	t.startPublisher()
-	r := t.PostOffer(t.Room.WHIP, PublishOffer())
+	r := t.postOffer(t.Room.WHIP, PublishOffer())
 	if r.Status != http.StatusConflict {
 		t.Skipf("a second publisher is not refused with 409: %v", r)
 	}

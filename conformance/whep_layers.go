@@ -13,7 +13,7 @@ func whepLayerChecks() []Check {
 			ID: "WHEP-LAY-01", Section: "WHEP layers", Level: Must, Stage: Live,
 			What: "the 201 links to the layer selection resource",
 			Run: func(t *T) {
-				if s := t.openViewer(PlayOffer()); len(s.Created.linksOf(relLayer)) == 0 {
+				if s := t.openViewer(playOffer()); len(s.Created.linksOf(relLayer)) == 0 {
 					t.strictErrorf("expected a Link of the type %s in the 201, got %q", relLayer, s.Created.Header.Values("Link"))
 				}
 			},
@@ -22,7 +22,7 @@ func whepLayerChecks() []Check {
 			ID: "WHEP-LAY-02", Section: "WHEP layers", Level: Must, Stage: Live,
 			What: "a server that supports layer selection also sends layers events",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
+				s := t.openViewer(playOffer())
 				if len(s.Created.linksOf(relLayer)) == 0 {
 					t.Skipf("the server does not offer layer selection")
 				}
@@ -133,7 +133,7 @@ func whepLayerErrors(t *T) {
 		{"another type", `{"mediaId":"1","rid":"l"}`, "text/plain", http.StatusUnsupportedMediaType},
 	} {
 		r := t.Do(Request{Method: http.MethodPost, URL: l.URL, Type: c.kind, Body: c.body})
-		t.WantChoice(r, c.code, "4xx to "+c.name, ClientError)
+		t.wantChoice(r, c.code, "4xx to "+c.name, ClientError)
 	}
 	p.Close()
 	var r *Response
@@ -141,7 +141,7 @@ func whepLayerErrors(t *T) {
 		r = t.selectLayer(l, `{"mediaId":"1","rid":"l"}`)
 		return r.Status != http.StatusOK
 	})
-	t.WantChoice(r, http.StatusConflict, "4xx to a selection without a publisher", ClientError)
+	t.wantChoice(r, http.StatusConflict, "4xx to a selection without a publisher", ClientError)
 }
 
 // startSimulcastPublisher publishes three VP8 layers to the check's room.

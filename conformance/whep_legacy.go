@@ -36,7 +36,7 @@ func whepLegacyChecks() []Check {
 			What: "the answer to the server's offer is accepted by PATCH",
 			Run: func(t *T) {
 				s := t.legacySession()
-				t.WantChoice(t.patchAnswer(s, answerTo(s.Offer, "recvonly"), header("If-Match", or(s.ETag, "*"))),
+				t.wantChoice(t.patchAnswer(s, answerTo(s.Offer, "recvonly"), header("If-Match", or(s.ETag, "*"))),
 					http.StatusNoContent, "200 or 204", Is(http.StatusOK, http.StatusNoContent))
 			},
 		},
@@ -45,7 +45,7 @@ func whepLegacyChecks() []Check {
 			What: "the PATCH with that answer needs neither If-Match nor a token",
 			Run: func(t *T) {
 				s := t.legacySession()
-				t.WantChoice(t.patchAnswer(s, answerTo(s.Offer, "recvonly"), anonymous),
+				t.wantChoice(t.patchAnswer(s, answerTo(s.Offer, "recvonly"), anonymous),
 					http.StatusNoContent, "200 or 204", Is(http.StatusOK, http.StatusNoContent))
 			},
 		},
@@ -63,7 +63,7 @@ func whepLegacyChecks() []Check {
 
 // emptyPOST requests a server offer, as in the early drafts.
 func (t *T) emptyPOST(mediaType string) *Response {
-	return t.PostOffer(t.Room.WHEP, "", contentType(mediaType))
+	return t.postOffer(t.Room.WHEP, "", contentType(mediaType))
 }
 
 // legacySession returns a session with a server offer. It skips the check if the server

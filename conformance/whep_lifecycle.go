@@ -175,7 +175,7 @@ func checkTabsClosed(t *T) {
 
 func checkWaitingViewer(t *T) {
 	v := t.agent([]Media{opusSection("recvonly"), h264Section("recvonly")})
-	resp := t.PostOffer(t.Room.WHEP, v.Offer)
+	resp := t.postOffer(t.Room.WHEP, v.Offer)
 	if resp.Status != http.StatusCreated {
 		t.Skipf("viewers may not wait in this room: %v", resp)
 	}

@@ -28,7 +28,7 @@ func whepICEServerChecks() []Check {
 			ID: "WHEP-LINK-01", Section: "WHEP 4.8", Level: May, Stage: Live,
 			What: "the 201 may list ICE servers",
 			Run: func(t *T) {
-				if len(t.openViewer(PlayOffer()).Created.linksOf(relICE)) == 0 {
+				if len(t.openViewer(playOffer()).Created.linksOf(relICE)) == 0 {
 					t.Skipf("the server lists no ICE servers")
 				}
 			},
@@ -37,7 +37,7 @@ func whepICEServerChecks() []Check {
 			ID: "WHEP-LINK-02", Section: "WHEP 4.8", Level: Must, Stage: Live,
 			What: "ICE servers are links with a stun or turn URI, and turn links have a username and a credential",
 			Run: func(t *T) {
-				list := t.openViewer(PlayOffer()).Created.linksOf(relICE)
+				list := t.openViewer(playOffer()).Created.linksOf(relICE)
 				if len(list) == 0 {
 					t.Skipf("the server lists no ICE servers")
 				}
@@ -68,7 +68,7 @@ func (t *T) wantICEServer(l *Link) {
 }
 
 func whepServersByOptions(t *T) {
-	named := t.openViewer(PlayOffer()).Created.linksOf(relICE)
+	named := t.openViewer(playOffer()).Created.linksOf(relICE)
 	if len(named) == 0 {
 		t.Skipf("the server lists no ICE servers")
 	}
@@ -92,8 +92,8 @@ func whepTokenChecks() []Check {
 			What: "a token without a scheme counts as no token",
 			Run: func(t *T) {
 				t.requireViewerAuth()
-				r := t.PostOffer(t.Room.WHEP, PlayOffer(), anonymous, header("Authorization", t.Token()))
-				t.WantChoice(r, http.StatusUnauthorized, "401, 400 or 201", Is(http.StatusUnauthorized, http.StatusBadRequest, http.StatusCreated))
+				r := t.postOffer(t.Room.WHEP, playOffer(), anonymous, header("Authorization", t.Token()))
+				t.wantChoice(r, http.StatusUnauthorized, "401, 400 or 201", Is(http.StatusUnauthorized, http.StatusBadRequest, http.StatusCreated))
 			},
 		},
 	}
@@ -105,7 +105,7 @@ func (t *T) requireViewerAuth() *Response {
 	if t.Token() == "" {
 		t.Skipf("no token was given: the endpoint is treated as public")
 	}
-	r := t.PostOffer(t.Room.WHEP, PlayOffer(), anonymous)
+	r := t.postOffer(t.Room.WHEP, playOffer(), anonymous)
 	if r.Status == http.StatusCreated {
 		t.Skipf("the endpoint is open to viewers without a token")
 	}
@@ -120,10 +120,10 @@ func whepBearer(t *T) {
 		t.Errorf("expected WWW-Authenticate: Bearer, got %q", challenges)
 	}
 	for _, scheme := range []string{"Bearer", "bearer", "BEARER"} {
-		r := t.PostOffer(t.Room.WHEP, PlayOffer(), header("Authorization", scheme+" "+t.Token()))
+		r := t.postOffer(t.Room.WHEP, playOffer(), header("Authorization", scheme+" "+t.Token()))
 		t.Want(r, "201 to "+scheme, Is(http.StatusCreated))
 	}
-	invalid := t.PostOffer(t.Room.WHEP, PlayOffer(), header("Authorization", "Bearer "+randomText(16)))
+	invalid := t.postOffer(t.Room.WHEP, playOffer(), header("Authorization", "Bearer "+randomText(16)))
 	t.Want(invalid, "401 or 403 to another token", Is(http.StatusUnauthorized, http.StatusForbidden))
 }
 
@@ -153,9 +153,9 @@ func whepExtensionChecks() []Check {
 			ID: "WHEP-EXT-02", Section: "WHEP 4.10", Level: MustNot, Stage: Live,
 			What: "a player that supports no extensions can still use the server",
 			Run: func(t *T) {
-				s := t.openViewer(PlayOffer())
+				s := t.openViewer(playOffer())
 				if s.ETag != "" {
-					t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag), "204 or 422 to a trickle", Is(http.StatusNoContent, http.StatusUnprocessableEntity))
+					t.Want(t.Patch(s, trickleOf(s.Offer), s.ETag), "204 or 422 to a trickle", Is(http.StatusNoContent, http.StatusUnprocessableEntity))
 				}
 				t.Want(t.Delete(s), "2xx to DELETE", Success)
 			},
@@ -180,7 +180,7 @@ func whepExtensionChecks() []Check {
 // ones.
 func (t *T) extensionLinks() []Link {
 	var list []Link
-	for _, l := range t.openViewer(PlayOffer()).Created.Links() {
+	for _, l := range t.openViewer(playOffer()).Created.Links() {
 		if slices.ContainsFunc(l.Rel, func(rel string) bool { return strings.HasPrefix(rel, "urn:ietf:params:wh") }) {
 			list = append(list, l)
 		}
@@ -201,7 +201,7 @@ func whepSecurityChecks() []Check {
 		{
 			ID: "WHEP-SEC-02", Section: "WHEP 5", Level: Should, Stage: Live,
 			What: "session URLs cannot be guessed",
-			Run:  func(t *T) { t.wantUnguessable(func() *Session { return t.openViewer(PlayOffer()) }) },
+			Run:  func(t *T) { t.wantUnguessable(func() *Session { return t.openViewer(playOffer()) }) },
 		},
 		{
 			ID: "WHEP-SEC-03", Section: "WHEP 5", Level: Must, Stage: Idle,
@@ -222,7 +222,7 @@ func whepRateLimit(t *T) {
 	for range concurrency {
 		senders.Go(func() {
 			for range requests / concurrency {
-				r, err := t.Try(Request{Method: method, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", s.ETag))
+				r, err := t.Try(Request{Method: method, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)}.With("If-Match", s.ETag))
 				mu.Lock()
 				if err == nil && (r.Status == http.StatusTooManyRequests || r.Status == http.StatusServiceUnavailable) {
 					limited = r
@@ -244,7 +244,7 @@ func whepRateLimit(t *T) {
 		t.Errorf("expected Retry-After in the %d, got %q", limited.Status, limited.Header.Get("Retry-After"))
 	}
 	t.Sleep(time.Duration(min(max(wait, 1), 20)) * time.Second)
-	t.WantIntact(s)
+	t.wantIntact(s)
 }
 
 // wantHTTPS checks that an endpoint outside a private network uses TLS.

@@ -94,7 +94,7 @@ func whepManyCodecs(t *T) {
 	}
 	var best time.Duration
 	for n := range latencyAttempts {
-		r := t.PostOffer(t.Room.WHEP, Offer(opusSection("recvonly"), manyCodecs()))
+		r := t.postOffer(t.Room.WHEP, Offer(opusSection("recvonly"), manyCodecs()))
 		if !t.Want(r, "201", Is(http.StatusCreated)) {
 			return
 		}
@@ -140,7 +140,7 @@ func whepOneURL(t *T) {
 	if t.Room.WHIP == "" {
 		t.Skipf("no WHIP endpoint was given to compare with")
 	}
-	t.openViewer(PlayOffer())
+	t.openViewer(playOffer())
 	whip, err := url.Parse(t.Room.WHIP)
 	if err != nil {
 		t.Fatalf("expected a URL, got %q", t.Room.WHIP)
@@ -163,7 +163,7 @@ func whepNoCommonCodec(t *T) {
 	if t.Room.WHIP == "" {
 		t.Skipf("the published codec is unknown: no WHIP endpoint was given")
 	}
-	r := t.PostOffer(t.Room.WHEP, Offer(vp8Section()))
+	r := t.postOffer(t.Room.WHEP, Offer(vp8Section()))
 	if r.Status == http.StatusCreated {
 		t.strictErrorf("expected 422 to a VP8 offer while H264 is published, got 201")
 		return
@@ -172,7 +172,7 @@ func whepNoCommonCodec(t *T) {
 		t.Errorf("expected 422, got 406, which is a counter-offer")
 		return
 	}
-	if !t.WantChoice(r, http.StatusUnprocessableEntity, "4xx", ClientError) || !t.Strict() {
+	if !t.wantChoice(r, http.StatusUnprocessableEntity, "4xx", ClientError) || !t.Strict() {
 		return
 	}
 	if got := problemType(r); got != "sdp-no-common-codec" {

@@ -22,7 +22,7 @@ func whepPreconditionChecks() []Check {
 		{
 			ID: "WHEP-PATCH-02", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
 			What: "a server that supports only one of trickle ICE and ICE restart returns 422 for the other",
-			Run:  func(t *T) { t.wantPartialSupport(t.openViewer(PlayOffer())) },
+			Run:  func(t *T) { t.wantPartialSupport(t.openViewer(playOffer())) },
 		},
 		{
 			ID: "WHEP-PATCH-03", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
@@ -34,9 +34,9 @@ func whepPreconditionChecks() []Check {
 			What: "PATCH gets 428 without If-Match and 412 with one that does not match",
 			Run: func(t *T) {
 				s := t.openTrickleViewer()
-				t.Want(t.Patch(s, TrickleOf(s.Offer), ""), "428 to a fragment without If-Match", Is(http.StatusPreconditionRequired))
-				t.Want(t.Patch(s, TrickleOf(s.Offer), `"nope"`), "412 to another tag", Is(http.StatusPreconditionFailed))
-				t.WantIntact(s)
+				t.Want(t.Patch(s, trickleOf(s.Offer), ""), "428 to a fragment without If-Match", Is(http.StatusPreconditionRequired))
+				t.Want(t.Patch(s, trickleOf(s.Offer), `"nope"`), "412 to another tag", Is(http.StatusPreconditionFailed))
+				t.wantIntact(s)
 			},
 		},
 		{
@@ -44,7 +44,7 @@ func whepPreconditionChecks() []Check {
 			What: "If-Match: * matches any ETag, also for trickle",
 			Run: func(t *T) {
 				s := t.openTrickleViewer()
-				t.Want(t.Patch(s, TrickleOf(s.Offer), "*"), "204", Is(http.StatusNoContent))
+				t.Want(t.Patch(s, trickleOf(s.Offer), "*"), "204", Is(http.StatusNoContent))
 			},
 		},
 		{
@@ -58,11 +58,11 @@ func whepPreconditionChecks() []Check {
 // openTrickleViewer opens a viewer session. It skips the check if the server does not
 // support trickle ICE.
 func (t *T) openTrickleViewer() *Session {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	if s.ETag == "" {
 		t.Skipf("the server sends no ETag")
 	}
-	r := t.Patch(s, TrickleOf(s.Offer), s.ETag)
+	r := t.Patch(s, trickleOf(s.Offer), s.ETag)
 	if fragmentUnsupported(r.Status) {
 		t.Skipf("the server does not support trickle ICE: %v", r)
 	}
@@ -72,8 +72,8 @@ func (t *T) openTrickleViewer() *Session {
 // restartViewer opens a viewer session, restarts ICE and returns the session and the
 // response.
 func (t *T) restartViewer() (*Session, *Response) {
-	s := t.openViewer(PlayOffer())
-	r := t.Patch(s, RestartOf(s.Offer), "*")
+	s := t.openViewer(playOffer())
+	r := t.Patch(s, restartOf(s.Offer), "*")
 	if fragmentUnsupported(r.Status) {
 		t.Skipf("the server does not support ICE restarts: %v", r)
 	}
@@ -81,26 +81,26 @@ func (t *T) restartViewer() (*Session, *Response) {
 }
 
 func whepPatchMalformed(t *T) {
-	s := t.openViewer(PlayOffer())
-	if r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")); unsupported(r) {
+	s := t.openViewer(playOffer())
+	if r := t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*")); unsupported(r) {
 		t.Skipf("the server does not support fragments: %v", r)
 	}
 	for _, other := range []string{"text/plain", "application/json"} {
-		t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType(other)), "415 to "+other, Is(http.StatusUnsupportedMediaType))
+		t.Want(t.Patch(s, trickleOf(s.Offer), s.ETag, contentType(other)), "415 to "+other, Is(http.StatusUnsupportedMediaType))
 	}
 	pwd := "a=ice-pwd:" + sdpLine(s.Offer, "a=ice-pwd:") + "\r\n"
 	for name, body := range map[string]string{"no fragment": "hello", "empty": "", "pwd without ufrag": pwd} {
 		t.Want(t.Patch(s, body, s.ETag), "4xx to "+name, ClientError)
 	}
 	if s.ETag != "" {
-		t.WantIntact(s)
+		t.wantIntact(s)
 	}
 }
 
 func whepETag(t *T) {
-	s := t.openViewer(PlayOffer())
+	s := t.openViewer(playOffer())
 	if !strongForm.MatchString(s.ETag) {
-		restart := t.Patch(s, RestartOf(s.Offer), "*")
+		restart := t.Patch(s, restartOf(s.Offer), "*")
 		if s.ETag == "" && !Success(restart.Status) {
 			t.Skipf("the server does not support ICE restarts: %v", restart)
 		}
@@ -110,31 +110,31 @@ func whepETag(t *T) {
 		t.Errorf("expected two sessions of one offer to differ in their tags, got %s twice", s.ETag)
 	}
 	for range 2 {
-		t.WantIntact(s)
+		t.wantIntact(s)
 	}
 }
 
 func whepPatchRules(t *T) {
 	s := t.openTrickleViewer()
-	fragment := TrickleOf(s.Offer)
+	fragment := trickleOf(s.Offer)
 	noContent := Is(http.StatusNoContent)
-	t.WantChoice(t.Patch(s, fragment, `"*"`), http.StatusNoContent, "204 or 412 to a quoted star",
+	t.wantChoice(t.Patch(s, fragment, `"*"`), http.StatusNoContent, "204 or 412 to a quoted star",
 		Is(http.StatusNoContent, http.StatusPreconditionFailed))
 	t.Want(t.Patch(s, fragment, `"a", `+s.ETag), "204 to a list with the tag", noContent)
 	t.Want(t.Patch(s, fragment, "W/"+s.ETag), "412 to the weak form of the tag", Is(http.StatusPreconditionFailed))
-	ended := t.openViewer(PlayOffer())
+	ended := t.openViewer(playOffer())
 	t.Delete(ended)
 	for name, at := range map[string]string{"no such session": unknownSession(s.URL), "an ended session": ended.URL} {
 		r := t.Patch(&Session{URL: at}, fragment, s.ETag)
-		t.WantChoice(r, http.StatusNotFound, "404 or 410 to "+name, Is(http.StatusNotFound, http.StatusGone))
+		t.wantChoice(r, http.StatusNotFound, "404 or 410 to "+name, Is(http.StatusNotFound, http.StatusGone))
 	}
 	// A request with two errors gets the status of the one that is checked first.
-	t.WantChoice(t.Patch(&Session{URL: unknownSession(s.URL)}, "hello", "", contentType("text/plain")), http.StatusNotFound,
+	t.wantChoice(t.Patch(&Session{URL: unknownSession(s.URL)}, "hello", "", contentType("text/plain")), http.StatusNotFound,
 		"4xx to another type for no such session", ClientError)
-	t.WantChoice(t.Patch(s, "hello", "", contentType("text/plain")), http.StatusUnsupportedMediaType, "4xx to another type without a tag", ClientError)
-	t.WantChoice(t.Patch(s, "hello", ""), http.StatusPreconditionRequired, "4xx to a malformed fragment without a tag", ClientError)
-	t.WantChoice(t.Patch(s, "hello", s.ETag), http.StatusBadRequest, "4xx to a malformed fragment", ClientError)
-	t.WantIntact(s)
+	t.wantChoice(t.Patch(s, "hello", "", contentType("text/plain")), http.StatusUnsupportedMediaType, "4xx to another type without a tag", ClientError)
+	t.wantChoice(t.Patch(s, "hello", ""), http.StatusPreconditionRequired, "4xx to a malformed fragment without a tag", ClientError)
+	t.wantChoice(t.Patch(s, "hello", s.ETag), http.StatusBadRequest, "4xx to a malformed fragment", ClientError)
+	t.wantIntact(s)
 }
 
 func whepTrickleChecks() []Check {
@@ -144,7 +144,7 @@ func whepTrickleChecks() []Check {
 			What: "a trickle fragment gets 204 with no content",
 			Run: func(t *T) {
 				s := t.openTrickleViewer()
-				r := t.Patch(s, TrickleOf(s.Offer), s.ETag)
+				r := t.Patch(s, trickleOf(s.Offer), s.ETag)
 				t.Want(r, "204", Is(http.StatusNoContent))
 				if r.Body != "" {
 					t.Errorf("expected no content, got %d bytes", len(r.Body))
@@ -156,7 +156,7 @@ func whepTrickleChecks() []Check {
 			What: "the response to a trickle fragment has no ETag",
 			Run: func(t *T) {
 				s := t.openTrickleViewer()
-				r := t.Patch(s, TrickleOf(s.Offer), s.ETag)
+				r := t.Patch(s, trickleOf(s.Offer), s.ETag)
 				if got := r.Header.Get("ETag"); Success(r.Status) && got != "" {
 					t.Errorf("expected no ETag, got %s", got)
 				}
@@ -172,7 +172,7 @@ func whepTrickleChecks() []Check {
 					"a=candidate:1 1 udp 2130706431 6b8f3f1c-8e4d-4c7b-9a7e-000000000000.local 40000 typ host\r\n",
 					"a=candidate:1 1 udp 2130706431 nowhere.invalid 40000 typ host\r\n",
 				} {
-					t.Want(t.Patch(s, TrickleOf(s.Offer)+bad, s.ETag), "204 to "+bad[:24], Is(http.StatusNoContent))
+					t.Want(t.Patch(s, trickleOf(s.Offer)+bad, s.ETag), "204 to "+bad[:24], Is(http.StatusNoContent))
 				}
 			},
 		},
@@ -213,7 +213,7 @@ func whepFragmentForms(t *T) {
 	for _, f := range forms {
 		t.Want(t.Patch(s, f.body, s.ETag), "204 to "+f.name, Is(http.StatusNoContent))
 	}
-	t.WantIntact(s)
+	t.wantIntact(s)
 }
 
 func whepTrickleBurst(t *T) {
@@ -221,7 +221,7 @@ func whepTrickleBurst(t *T) {
 	var burst sync.WaitGroup
 	for range 20 {
 		burst.Go(func() {
-			r, err := t.Try(Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", s.ETag))
+			r, err := t.Try(Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)}.With("If-Match", s.ETag))
 			switch {
 			case err != nil:
 				t.Errorf("expected 204, got no response: %v", err)
@@ -249,7 +249,7 @@ func whepRestartChecks() []Check {
 				if !strongForm.MatchString(tag) || tag == s.ETag {
 					t.Fatalf("expected a new strong tag in place of %s, got %q", s.ETag, tag)
 				}
-				t.Want(t.Patch(s, RestartOf(s.Offer), s.ETag), "412 to another restart with the previous tag", Is(http.StatusPreconditionFailed))
+				t.Want(t.Patch(s, restartOf(s.Offer), s.ETag), "412 to another restart with the previous tag", Is(http.StatusPreconditionFailed))
 			},
 		},
 		{

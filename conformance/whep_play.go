@@ -230,7 +230,7 @@ func checkParameterSets(t *T) {
 
 func checkHighestByDefault(t *T) {
 	a := t.agent([]Media{opusSection("sendonly"), vp9Section("sendonly")})
-	resp := t.PostOffer(t.Room.WHIP, a.Offer)
+	resp := t.postOffer(t.Room.WHIP, a.Offer)
 	if resp.Status == http.StatusBadRequest || resp.Status == http.StatusUnprocessableEntity {
 		t.Skipf("the server does not support VP9: %v", resp)
 	}

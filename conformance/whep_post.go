@@ -27,7 +27,7 @@ func whepPostChecks() []Check {
 			What: "a malformed offer gets 422, because 400 makes some players try another protocol",
 			Run: func(t *T) {
 				for name, offer := range malformedPlayOffers() {
-					t.WantChoice(t.PostOffer(t.Room.WHEP, offer), http.StatusUnprocessableEntity, "4xx to "+name, ClientError)
+					t.wantChoice(t.postOffer(t.Room.WHEP, offer), http.StatusUnprocessableEntity, "4xx to "+name, ClientError)
 				}
 			},
 		},
@@ -36,7 +36,7 @@ func whepPostChecks() []Check {
 			What: "both recvonly and sendrecv offers are accepted",
 			Run: func(t *T) {
 				for _, direction := range []string{"recvonly", "sendrecv"} {
-					r := t.PostOffer(t.Room.WHEP, Offer(opusSection(direction), h264Section(direction)))
+					r := t.postOffer(t.Room.WHEP, Offer(opusSection(direction), h264Section(direction)))
 					t.Want(r, "201 to "+direction, Is(http.StatusCreated))
 				}
 			},
@@ -46,8 +46,8 @@ func whepPostChecks() []Check {
 			What: "sendonly and inactive offers are refused",
 			Run: func(t *T) {
 				for _, direction := range []string{"sendonly", "inactive"} {
-					r := t.PostOffer(t.Room.WHEP, Offer(opusSection(direction), h264Section(direction)))
-					t.WantChoice(r, http.StatusUnprocessableEntity, "400 or 422 to "+direction, Is(http.StatusBadRequest, http.StatusUnprocessableEntity))
+					r := t.postOffer(t.Room.WHEP, Offer(opusSection(direction), h264Section(direction)))
+					t.wantChoice(r, http.StatusUnprocessableEntity, "400 or 422 to "+direction, Is(http.StatusBadRequest, http.StatusUnprocessableEntity))
 				}
 			},
 		},
@@ -70,7 +70,7 @@ func whepPostChecks() []Check {
 }
 
 func whepCreated(t *T) {
-	r := t.openViewer(PlayOffer()).Created
+	r := t.openViewer(playOffer()).Created
 	if got := r.Header.Get("Content-Type"); mediaType(got) != typeSDP {
 		t.Errorf("expected Content-Type %s, got %q", typeSDP, got)
 	}
@@ -81,7 +81,7 @@ func whepCreated(t *T) {
 
 // malformedPlayOffers returns bodies that are no valid offers, by name.
 func malformedPlayOffers() map[string]string {
-	offer := PlayOffer()
+	offer := playOffer()
 	return map[string]string{
 		"plain text":          "hello",
 		"only a version line": "v=0\r\n",
@@ -92,14 +92,14 @@ func malformedPlayOffers() map[string]string {
 
 func whepBadOffers(t *T) {
 	for _, other := range []string{"text/plain", "application/json", typeFragment} {
-		r := t.PostOffer(t.Room.WHEP, PlayOffer(), contentType(other))
+		r := t.postOffer(t.Room.WHEP, playOffer(), contentType(other))
 		hasSDP := strings.HasPrefix(r.Body, "v=0")
 		if t.Want(r, "415 to "+other, Is(http.StatusUnsupportedMediaType)) && hasSDP {
 			t.Errorf("%s: expected no SDP in the 415, got %d bytes of it", other, len(r.Body))
 		}
 	}
 	for name, offer := range malformedPlayOffers() {
-		t.Want(t.PostOffer(t.Room.WHEP, offer), "4xx to "+name, ClientError)
+		t.Want(t.postOffer(t.Room.WHEP, offer), "4xx to "+name, ClientError)
 	}
 }
 
@@ -109,7 +109,7 @@ func whepReservedStatus(t *T) {
 		"another codec":     Offer(vp8Section()),
 		"sendonly":          Offer(opusSection("sendonly"), h264Section("sendonly")),
 	} {
-		r := t.PostOffer(t.Room.WHEP, offer)
+		r := t.postOffer(t.Room.WHEP, offer)
 		kind := mediaType(r.Header.Get("Content-Type"))
 		hasOffer := kind == typeSDP && len(parseSDP(r.Body).sections) > 0
 		if r.Status == http.StatusNotAcceptable && !hasOffer {
@@ -123,7 +123,7 @@ func whepSomeMediaAccepted(t *T) {
 		return hasAnyPrefix(line, "audio ", "video ") && !hasAnyPrefix(line, "audio 0 ", "video 0 ")
 	}
 	for name, offer := range map[string]string{"another codec": Offer(vp8Section()), "only a data channel": withData(dataSection())} {
-		r := t.PostOffer(t.Room.WHEP, offer)
+		r := t.postOffer(t.Room.WHEP, offer)
 		if lines := mediaLines(r.Body); r.Status == http.StatusCreated && !slices.ContainsFunc(lines, isAcceptedMedia) {
 			t.Errorf("%s: expected a refusal, or an answer with audio or video, got 201 with %q", name, lines)
 		}
@@ -132,18 +132,18 @@ func whepSomeMediaAccepted(t *T) {
 
 func whepPostRules(t *T) {
 	post := func(body string, change ...func(*Request)) *Response {
-		return t.PostOffer(t.Room.WHEP, body, change...)
+		return t.postOffer(t.Room.WHEP, body, change...)
 	}
-	offer := PlayOffer()
+	offer := playOffer()
 	bad := Is(http.StatusBadRequest, http.StatusUnprocessableEntity)
 	created := Is(http.StatusCreated)
 	t.Want(post(offer, contentType("Application/SDP")), "201 to Application/SDP", created)
-	t.Want(post(PlayOffer(), contentType("application/sdp; charset=utf-8")), "201 to a type with a parameter", created)
-	t.WantChoice(post(PlayOffer(), contentType("")), http.StatusUnsupportedMediaType, "4xx to an offer without a type", ClientError)
+	t.Want(post(playOffer(), contentType("application/sdp; charset=utf-8")), "201 to a type with a parameter", created)
+	t.wantChoice(post(playOffer(), contentType("")), http.StatusUnsupportedMediaType, "4xx to an offer without a type", ClientError)
 	createdOrBad := func(s int) bool { return created(s) || bad(s) }
-	t.WantChoice(post(strings.ReplaceAll(PlayOffer(), "\r\n", "\n")), http.StatusCreated, "201, 400 or 422 to bare line feeds", createdOrBad)
-	t.WantChoice(post(strings.TrimSuffix(PlayOffer(), "\r\n")), http.StatusCreated, "201, 400 or 422 to an offer without the last line end", createdOrBad)
-	large := PlayOffer() + strings.Repeat("a=x-padding:"+strings.Repeat("0", 1000)+"\r\n", 2048)
+	t.wantChoice(post(strings.ReplaceAll(playOffer(), "\r\n", "\n")), http.StatusCreated, "201, 400 or 422 to bare line feeds", createdOrBad)
+	t.wantChoice(post(strings.TrimSuffix(playOffer(), "\r\n")), http.StatusCreated, "201, 400 or 422 to an offer without the last line end", createdOrBad)
+	large := playOffer() + strings.Repeat("a=x-padding:"+strings.Repeat("0", 1000)+"\r\n", 2048)
 	for name, r := range map[string]Request{
 		"2 MiB":           {Body: large},
 		"2 MiB in chunks": {Reader: struct{ io.Reader }{strings.NewReader(large)}},
@@ -159,7 +159,7 @@ func whepPostRules(t *T) {
 		if isRedirect(resp.Status) {
 			t.Skipf("the server redirects offers without reading the body")
 		}
-		t.WantChoice(resp, http.StatusRequestEntityTooLarge, "413, 400 or 422 to "+name, func(s int) bool { return bad(s) || s == http.StatusRequestEntityTooLarge })
+		t.wantChoice(resp, http.StatusRequestEntityTooLarge, "413, 400 or 422 to "+name, func(s int) bool { return bad(s) || s == http.StatusRequestEntityTooLarge })
 	}
 	t.wantSlowRefused()
 }
@@ -190,7 +190,7 @@ func (d *slowReader) Read(b []byte) (int, error) {
 func (t *T) wantSlowRefused() {
 	r := Request{
 		Method: http.MethodPost, URL: t.Room.WHEP, Type: typeSDP,
-		Reader: &slowReader{rest: []byte(PlayOffer()), done: t.ctx.Done()},
+		Reader: &slowReader{rest: []byte(playOffer()), done: t.ctx.Done()},
 	}
 	resp, err := t.Try(r) // times out after 15 seconds
 	switch {
@@ -198,7 +198,7 @@ func (t *T) wantSlowRefused() {
 		t.Fatalf("the check timed out")
 	case err == nil:
 		t.deleteOnCleanup(resp)
-		t.WantChoice(resp, http.StatusRequestTimeout, "4xx or a closed connection to an offer sent at one byte per second", ClientError)
+		t.wantChoice(resp, http.StatusRequestTimeout, "4xx or a closed connection to an offer sent at one byte per second", ClientError)
 	case isTimeout(err):
 		t.strictErrorf("offer sent at one byte per second: expected 408 or a closed connection within 15 s, got neither")
 	}

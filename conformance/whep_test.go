@@ -26,7 +26,7 @@ func TestStreamFaults(t *testing.T) {
 		faults int
 	}{
 		"one stream":  {answer, 0},
-		"no msid":     {DropLines(answer, "a=msid"), 2},
+		"no msid":     {dropLines(answer, "a=msid"), 2},
 		"two streams": {Edit(answer, "a=msid:stream track1", "a=msid:other track1"), 1},
 		"no stream":   {Edit(answer, "a=msid:stream", "a=msid:-"), 2},
 		"not sent":    {Edit(answer, "a=sendonly", "a=recvonly"), 0},

@@ -127,7 +127,7 @@ func checkSetups(t *T) {
 
 func checkICEOptions(t *T) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
-	if r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")); r.Status != http.StatusNoContent && r.Status != http.StatusOK {
+	if r := t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*")); r.Status != http.StatusNoContent && r.Status != http.StatusOK {
 		t.Skipf("the server does not support trickle: %v", r)
 	}
 	t.reportFaults(optionFaults(parseSDP(s.Answer)))

@@ -42,7 +42,7 @@ func (t *T) requireAuth() *Response {
 	if t.Token() == "" {
 		t.Skipf("no token was given: the endpoint is treated as public")
 	}
-	r := t.PostOffer(t.Room.WHIP, PublishOffer(), anonymous)
+	r := t.postOffer(t.Room.WHIP, PublishOffer(), anonymous)
 	if r.Status == http.StatusCreated {
 		t.Skipf("the endpoint is open to publishers without a token")
 	}
@@ -69,11 +69,11 @@ func (t *T) wantChallenge(r *Response, wanted string) {
 
 func checkTokenErrors(t *T) {
 	t.requireAuth()
-	bad := t.PostOffer(t.Room.WHIP, PublishOffer(), header("Authorization", "Bearer "+randomText(16)))
+	bad := t.postOffer(t.Room.WHIP, PublishOffer(), header("Authorization", "Bearer "+randomText(16)))
 	if t.Want(bad, "401 to an unknown token", Is(http.StatusUnauthorized)) {
 		t.wantChallenge(bad, "invalid_token")
 	}
-	elsewhere := t.PostOffer(t.suite.target.room("x"+randomText(6)).WHIP, PublishOffer())
+	elsewhere := t.postOffer(t.suite.target.room("x"+randomText(6)).WHIP, PublishOffer())
 	switch elsewhere.Status {
 	case http.StatusCreated, http.StatusNotFound: // the token covers all rooms, or the server hides other rooms
 	case http.StatusForbidden:
@@ -89,12 +89,12 @@ func checkSessionToken(t *T) {
 	invalid := header("Authorization", "Bearer "+randomText(16))
 	for _, q := range []Request{
 		{Method: http.MethodDelete, URL: s.URL},
-		Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*")),
+		Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*")),
 	} {
 		invalid(&q)
 		t.Want(t.Do(q), "401 or 403 to a wrong token", Is(http.StatusUnauthorized, http.StatusForbidden))
 	}
-	t.WantIntact(s)
+	t.wantIntact(s)
 	r := t.Do(Request{Method: http.MethodDelete, URL: s.URL, Anonymous: true})
 	if t.Strict() {
 		t.Want(r, "200 to DELETE without a token", Is(http.StatusOK))
@@ -110,7 +110,7 @@ func checkTokenInURL(t *T) {
 		t.Fatalf("%s is not a URL: %v", t.Room.WHIP, err)
 	}
 	u.RawQuery = url.Values{"token": {t.Token()}}.Encode()
-	r := t.PostOffer(u.String(), PublishOffer(), anonymous)
+	r := t.postOffer(u.String(), PublishOffer(), anonymous)
 	if Is(http.StatusUnauthorized, http.StatusForbidden)(r.Status) {
 		t.Skipf("the server accepts tokens only in the Authorization header")
 	}

@@ -24,7 +24,7 @@ func checkBusy(t *T) {
 	t.Cleanup(p.Close)
 	var r *Response
 	if !t.Until(5*time.Second, func() bool {
-		r = t.PostOffer(t.Room.WHIP, PublishOffer())
+		r = t.postOffer(t.Room.WHIP, PublishOffer())
 		return r.Status != http.StatusCreated
 	}) {
 		t.Skipf("the server lets a second publisher take over")

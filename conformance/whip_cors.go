@@ -61,11 +61,11 @@ func whipCORSChecks() []Check {
 		row(7, "FETCH", Choice, "the response headers that clients read are exposed", checkExposed),
 		row(8, "FETCH", Must, "a session answers preflights of PATCH and DELETE", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			if !unsupported(t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))) {
+			if !unsupported(t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*"))) {
 				t.wantPreflight(t.preflight(s.URL, http.MethodPatch, "authorization,content-type,if-match", origin), http.MethodPatch, "content-type", "if-match")
 			}
 			t.wantPreflight(t.preflight(s.URL, http.MethodDelete, "authorization", origin), http.MethodDelete)
-			t.WantIntact(s)
+			t.wantIntact(s)
 		}),
 		row(9, "Sluice", Choice, "a preflight on an unknown session succeeds", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
@@ -84,7 +84,7 @@ func whipCORSChecks() []Check {
 		}),
 		row(11, "FETCH", Choice, "the origin null, which follows a redirect, is allowed", func(t *T) {
 			t.wantReadable(t.preflight(t.Room.WHIP, http.MethodPost, "content-type", "null"), "null")
-			t.wantReadable(t.PostOffer(t.Room.WHIP, PublishOffer(), header("Origin", "null")), "null")
+			t.wantReadable(t.postOffer(t.Room.WHIP, PublishOffer(), header("Origin", "null")), "null")
 		}),
 	}
 }
@@ -142,8 +142,8 @@ func checkOriginEverywhere(t *T) {
 	for _, q := range []Request{
 		{Method: http.MethodGet, URL: t.Room.WHIP},
 		{Method: http.MethodOptions, URL: t.Room.WHIP},
-		Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*")),
-		Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: RestartOf(s.Offer)}.With("If-Match", "*"),
+		Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*")),
+		Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: restartOf(s.Offer)}.With("If-Match", "*"),
 	} {
 		t.wantReadable(t.Do(q.With("Origin", origin)), origin)
 	}
@@ -165,7 +165,7 @@ func checkExposed(t *T) {
 	}
 	s := t.Open(t.Room.WHIP, PublishOffer(), header("Origin", origin))
 	for _, r := range []*Response{
-		s.Created, t.Patch(s, RestartOf(s.Offer), "*", header("Origin", origin)),
+		s.Created, t.Patch(s, restartOf(s.Offer), "*", header("Origin", origin)),
 		t.Do(Request{Method: http.MethodOptions, URL: t.Room.WHIP}.With("Origin", origin)),
 	} {
 		if fragmentUnsupported(r.Status) {

@@ -13,7 +13,7 @@ func whipDeleteChecks() []Check {
 	return []Check{
 		row(2, "RFC 9725 3", Choice, "DELETE returns 200 with no content", func(t *T) {
 			r := t.Delete(t.Open(t.Room.WHIP, PublishOffer()))
-			t.WantChoice(r, http.StatusOK, "2xx", Success)
+			t.wantChoice(r, http.StatusOK, "2xx", Success)
 			if r.Body != "" {
 				t.Errorf("expected no content, got %d bytes", len(r.Body))
 			}
@@ -40,7 +40,7 @@ func whipDeleteChecks() []Check {
 			for _, at := range []string{unknownSession(s.URL), malformedSession(s.URL)} {
 				t.Want(t.Do(Request{Method: http.MethodDelete, URL: at}), "404 to "+at, Is(http.StatusNotFound))
 			}
-			t.WantIntact(s)
+			t.wantIntact(s)
 		}),
 		{
 			ID: "WHIP-DEL-11", Section: "RFC 9725 5", Level: Should, Stage: Last,
@@ -51,9 +51,9 @@ func whipDeleteChecks() []Check {
 
 // wantGone checks that the session no longer accepts fragments.
 func (t *T) wantGone(s *Session) {
-	r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
+	r := t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*"))
 	if r.Status == http.StatusUnprocessableEntity { // the server supports only restarts
-		r = t.Patch(s, RestartOf(s.Offer), or(s.ETag, "*"))
+		r = t.Patch(s, restartOf(s.Offer), or(s.ETag, "*"))
 	}
 	if unsupported(r) {
 		return // live sessions get the same status
@@ -64,7 +64,7 @@ func (t *T) wantGone(s *Session) {
 func checkDeleteTwice(t *T) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
 	t.Want(t.Delete(s), "2xx", Success)
-	t.WantChoice(t.Delete(s), http.StatusOK, "200 or 404 to a second DELETE", Is(http.StatusOK, http.StatusNotFound))
+	t.wantChoice(t.Delete(s), http.StatusOK, "200 or 404 to a second DELETE", Is(http.StatusOK, http.StatusNotFound))
 	if !t.Strict() {
 		return
 	}

@@ -20,7 +20,7 @@ func whipHTTPChecks() []Check {
 		row(2, "RFC 9725 4.1", Must, "GET on an active session succeeds with no content", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			t.wantEmptySuccess(s.URL)
-			t.WantIntact(s)
+			t.wantIntact(s)
 		}),
 		row(3, "RFC 9110 9.3.2", Must, "HEAD gets the same response as GET, without content", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
@@ -33,7 +33,7 @@ func whipHTTPChecks() []Check {
 		row(8, "Sluice", Choice, "HTTP/1.1 and HTTP/2 work, header names are case-insensitive, and a space precedes each header value", checkVersions),
 		row(9, "Sluice", Choice, "responses with ICE credentials have Cache-Control: no-store", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			restarted := t.Patch(s, RestartOf(s.Offer), "*")
+			restarted := t.Patch(s, restartOf(s.Offer), "*")
 			for _, r := range []*Response{s.Created, restarted} {
 				if got := r.Header.Get("Cache-Control"); r.Status < 300 && !strings.Contains(got, "no-store") {
 					t.Errorf("expected Cache-Control: no-store on the %d to %s, got %q", r.Status, r.Request.Method, got)
@@ -122,9 +122,9 @@ func checkAllow(t *T) {
 func checkMethods(t *T) {
 	requests, s := t.unsupportedRequests()
 	for _, q := range requests {
-		t.WantChoice(t.Do(q), http.StatusMethodNotAllowed, "405 or 501", Is(http.StatusMethodNotAllowed, http.StatusNotImplemented))
+		t.wantChoice(t.Do(q), http.StatusMethodNotAllowed, "405 or 501", Is(http.StatusMethodNotAllowed, http.StatusNotImplemented))
 	}
-	t.WantIntact(s)
+	t.wantIntact(s)
 }
 
 // checkVersions posts an offer over each HTTP version that browsers and encoders use.

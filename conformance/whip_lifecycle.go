@@ -213,7 +213,7 @@ func checkTakeover(t *T) {
 		t.Skipf("the server sends no RTCP to show that it receives the publisher")
 	}
 	second := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")})
-	resp := t.PostOffer(t.Room.WHIP, second.Offer)
+	resp := t.postOffer(t.Room.WHIP, second.Offer)
 	if resp.Status >= 500 {
 		t.Errorf("expected a second publisher to be accepted or refused with 4xx, got %v", resp)
 	}
@@ -245,7 +245,7 @@ func checkRejoin(t *T) {
 	var resp *Response
 	if !t.Until(5*time.Second, func() bool {
 		t.Sleep(250 * time.Millisecond) // an encoder's retry rate, below typical rate limits
-		resp = t.PostOffer(t.Room.WHIP, second.Offer)
+		resp = t.postOffer(t.Room.WHIP, second.Offer)
 		return resp.Status == http.StatusCreated
 	}) {
 		t.Fatalf("expected 201 within five seconds of the loss of the publisher, got %v", resp)
@@ -265,7 +265,7 @@ func checkFlapping(t *T) {
 	var changes []time.Time
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); t.Sleep(200 * time.Millisecond) {
 		challenger := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")})
-		resp := t.PostOffer(t.Room.WHIP, challenger.Offer)
+		resp := t.postOffer(t.Room.WHIP, challenger.Offer)
 		if resp.Status != http.StatusCreated {
 			continue
 		}

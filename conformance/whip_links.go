@@ -82,7 +82,7 @@ func whipLinkChecks() []Check {
 		ext(2, "RFC 9725 4.9", MustNot, "no extension is needed for plain WHIP", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer()) // a client that ignores Link must succeed
 			if s.ETag != "" {
-				t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag), "204 or 422 to a trickle", Is(http.StatusNoContent, http.StatusUnprocessableEntity))
+				t.Want(t.Patch(s, trickleOf(s.Offer), s.ETag), "204 or 422 to a trickle", Is(http.StatusNoContent, http.StatusUnprocessableEntity))
 			}
 			t.Want(t.Delete(s), "2xx to DELETE", Success)
 		}),

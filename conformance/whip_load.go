@@ -22,7 +22,7 @@ func whipLoadChecks() []Check {
 		}),
 		row(7, "RFC 9725 4.5", Client, "a session is reached without redirects", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			for _, r := range []*Response{t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")), t.Delete(s)} {
+			for _, r := range []*Response{t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*")), t.Delete(s)} {
 				t.Want(r, "no redirect", func(status int) bool { return status < 300 || status >= 400 })
 			}
 		}),
@@ -31,7 +31,7 @@ func whipLoadChecks() []Check {
 			if r == nil {
 				t.Skipf("%d sessions at a time did not fill the server", fillSessions)
 			}
-			t.WantChoice(r, http.StatusServiceUnavailable, "503 or 429", tooMany)
+			t.wantChoice(r, http.StatusServiceUnavailable, "503 or 429", tooMany)
 		})),
 		last(row(10, "RFC 9725 4.5", May, "a full server sends Retry-After", func(t *T) {
 			r := t.fill()
@@ -127,7 +127,7 @@ const patchBurst = 200
 func checkPatchBurst(t *T) {
 	s := t.openTricklable()
 	r := t.flood(patchBurst, func(int) Request {
-		return Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*"))
+		return Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*"))
 	}, Is(http.StatusTooManyRequests))
 	if r == nil {
 		t.Errorf("expected 429 to some of %d fragments, got none", patchBurst)
@@ -135,7 +135,7 @@ func checkPatchBurst(t *T) {
 	}
 	t.wantRetryAfter(r)
 	if !t.Until(checkTimeout/4, func() bool {
-		return t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")).Status == http.StatusNoContent
+		return t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*")).Status == http.StatusNoContent
 	}) {
 		t.Errorf("expected the session to accept fragments again after a while, but it accepted none")
 	}

@@ -33,13 +33,13 @@ func whipOfferChecks() []Check {
 			t.reportFaults(bundleFaults(parseSDP(s.Offer), a))
 		}),
 		row(9, "RFC 9725 4.4.1", Choice, "without BUNDLE, two sections are refused and one is accepted", func(t *T) {
-			t.wantRefused("two sections without BUNDLE", DropLines(PublishOffer(), "a=group:"), http.StatusUnprocessableEntity)
-			t.wantAccepted("one section without BUNDLE", DropLines(Offer(opusSection("sendonly")), "a=group:"))
+			t.wantRefused("two sections without BUNDLE", dropLines(PublishOffer(), "a=group:"), http.StatusUnprocessableEntity)
+			t.wantAccepted("one section without BUNDLE", dropLines(Offer(opusSection("sendonly")), "a=group:"))
 		}),
 		row(10, "RFC 9725 4.4.1", Must, "rtcp-mux is required in the tagged section and only there", func(t *T) {
-			drop := func(s string) string { return DropLines(s, "a=rtcp-mux") }
+			drop := func(s string) string { return dropLines(s, "a=rtcp-mux") }
 			t.wantRefused("no rtcp-mux in the first section", inSection(PublishOffer(), 0, drop), http.StatusUnprocessableEntity)
-			t.wantRefused("no rtcp-mux", DropLines(PublishOffer(), "a=rtcp-mux"), http.StatusUnprocessableEntity)
+			t.wantRefused("no rtcp-mux", dropLines(PublishOffer(), "a=rtcp-mux"), http.StatusUnprocessableEntity)
 			t.wantAccepted("no rtcp-mux in the second section", inSection(PublishOffer(), 1, drop))
 		}),
 		row(11, "RFC 8858", Client, "rtcp-mux-only is accepted but not required", func(t *T) {
@@ -54,7 +54,7 @@ func whipOfferChecks() []Check {
 		}),
 		row(13, "RFC 9725 4.4.4", Should, "setup:active is accepted, or refused with 422 or 400", checkActive),
 		row(15, "RFC 8842", Choice, "no setup counts as actpass, holdconn is refused", func(t *T) {
-			t.wantAccepted("no setup", DropLines(PublishOffer(), "a=setup:"))
+			t.wantAccepted("no setup", dropLines(PublishOffer(), "a=setup:"))
 			t.wantRefused("holdconn", Edit(PublishOffer(), "a=setup:actpass", "a=setup:holdconn"), http.StatusUnprocessableEntity)
 		}),
 		row(17, "RFC 8122 5", Choice, "sha-384, sha-512 and multiple fingerprints are accepted; sha-1 alone is refused", checkHashes),
@@ -85,7 +85,7 @@ var unprocessable = Is(http.StatusBadRequest, http.StatusUnprocessableEntity)
 
 // wantRefused checks that an offer is refused. A strict check requires the status ours.
 func (t *T) wantRefused(name, offer string, ours int) {
-	t.WantChoice(t.postAndDelete(t.Room.WHIP, offer), ours, "400 or 422 to "+name, unprocessable)
+	t.wantChoice(t.postAndDelete(t.Room.WHIP, offer), ours, "400 or 422 to "+name, unprocessable)
 }
 
 func checkDirections(t *T) {
@@ -98,7 +98,7 @@ func checkDirections(t *T) {
 }
 
 func checkNoMSID(t *T) {
-	offer := DropLines(PublishOffer(), "a=msid:")
+	offer := dropLines(PublishOffer(), "a=msid:")
 	t.wantAccepted("an offer without msid", offer)
 	for n, ssrc := range []string{"1234", "5678"} {
 		offer = inSection(offer, n, func(s string) string {
@@ -127,14 +127,14 @@ func checkTooMany(t *T) {
 
 func checkActive(t *T) {
 	offer := Edit(PublishOffer(), "a=setup:actpass", "a=setup:active")
-	r := t.PostOffer(t.Room.WHIP, offer)
+	r := t.postOffer(t.Room.WHIP, offer)
 	if r.Status == http.StatusCreated {
 		a := parseSDP(r.Body)
 		t.wantSections(a)
 		t.reportFaults(setupFaults(parseSDP(offer), a))
 		return
 	}
-	t.WantChoice(r, http.StatusCreated, "201, 400 or 422", unprocessable)
+	t.wantChoice(r, http.StatusCreated, "201, 400 or 422", unprocessable)
 }
 
 func checkHashes(t *T) {
@@ -155,20 +155,20 @@ func checkOfferedCredentials(t *T) {
 		"a ufrag of 3 characters":   Edit(offer, "a=ice-ufrag:"+ufrag, "a=ice-ufrag:abc"),
 		"a pwd of 21 characters":    Edit(offer, "a=ice-pwd:"+pwd, "a=ice-pwd:"+pwd[:21]),
 		"a ufrag of 257 characters": Edit(offer, "a=ice-ufrag:"+ufrag, "a=ice-ufrag:"+strings.Repeat("u", 257)),
-		"no ufrag":                  DropLines(offer, "a=ice-ufrag:"),
-		"no pwd":                    DropLines(offer, "a=ice-pwd:"),
+		"no ufrag":                  dropLines(offer, "a=ice-ufrag:"),
+		"no pwd":                    dropLines(offer, "a=ice-pwd:"),
 	} {
 		t.wantRefused(name, bad, http.StatusBadRequest)
 	}
-	atSession := Edit(DropLines(DropLines(offer, "a=ice-ufrag:"), "a=ice-pwd:"), "t=0 0\r\n",
+	atSession := Edit(dropLines(dropLines(offer, "a=ice-ufrag:"), "a=ice-pwd:"), "t=0 0\r\n",
 		"t=0 0\r\na=ice-ufrag:"+ufrag+"\r\na=ice-pwd:"+pwd+"\r\n")
 	t.wantAccepted("credentials at session level", atSession)
 	t.wantAccepted("credentials in the first section alone", bundleOnly(offer))
 }
 
 func checkLiteClient(t *T) {
-	r := t.PostOffer(t.Room.WHIP, Edit(PublishOffer(), "t=0 0\r\n", "t=0 0\r\na=ice-lite\r\n"))
-	t.WantChoice(r, http.StatusUnprocessableEntity, "201, 400 or 422",
+	r := t.postOffer(t.Room.WHIP, Edit(PublishOffer(), "t=0 0\r\n", "t=0 0\r\na=ice-lite\r\n"))
+	t.wantChoice(r, http.StatusUnprocessableEntity, "201, 400 or 422",
 		Is(http.StatusCreated, http.StatusBadRequest, http.StatusUnprocessableEntity))
 }
 
@@ -176,11 +176,11 @@ func checkDataChannel(t *T) {
 	data := Edit(Offer(opusSection("sendonly"), h264Section("sendonly"), Media{Kind: "application", MID: "2", Direction: "sendrecv"}),
 		"m=application 9 UDP/TLS/RTP/SAVPF ", "m=application 9 UDP/DTLS/SCTP webrtc-datachannel")
 	data = inSection(data, 2, func(s string) string {
-		return DropLines(DropLines(DropLines(s, "a=sendrecv"), "a=msid:"), "a=rtcp-mux") + "a=sctp-port:5000\r\na=max-message-size:262144\r\n"
+		return dropLines(dropLines(dropLines(s, "a=sendrecv"), "a=msid:"), "a=rtcp-mux") + "a=sctp-port:5000\r\na=max-message-size:262144\r\n"
 	})
-	r := t.PostOffer(t.Room.WHIP, data)
+	r := t.postOffer(t.Room.WHIP, data)
 	if r.Status != http.StatusCreated {
-		t.WantChoice(r, http.StatusUnprocessableEntity, "201, 400 or 422", unprocessable)
+		t.wantChoice(r, http.StatusUnprocessableEntity, "201, 400 or 422", unprocessable)
 		return
 	}
 	a := parseSDP(r.Body)
@@ -193,7 +193,7 @@ func checkMIDs(t *T) {
 	for name, bad := range map[string]string{
 		"a mid twice":                     Edit(offer, "a=mid:1", "a=mid:0"),
 		"BUNDLE of an unknown mid":        Edit(offer, "a=group:BUNDLE 0 1", "a=group:BUNDLE 0 1 unknown"),
-		"two sections, one without a mid": DropLines(offer, "a=mid:1"),
+		"two sections, one without a mid": dropLines(offer, "a=mid:1"),
 	} {
 		t.wantRefused(name, bad, http.StatusBadRequest)
 	}

@@ -15,14 +15,14 @@ func whipPatchChecks() []Check {
 		row(1, "RFC 9725 4.3.1", Must, "a fragment of another media type is refused and changes nothing", func(t *T) {
 			s := t.openPatchable()
 			for _, mediaType := range []string{"text/plain", typeSDP, ""} {
-				t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType(mediaType)), "4xx to type "+mediaType, ClientError)
+				t.Want(t.Patch(s, trickleOf(s.Offer), s.ETag, contentType(mediaType)), "4xx to type "+mediaType, ClientError)
 			}
-			t.WantIntact(s)
+			t.wantIntact(s)
 		}),
 		row(2, "RFC 5789 2.2", Choice, "another media type gets 415 with Accept-Patch", func(t *T) {
 			s := t.openPatchable()
-			r := t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType("text/plain"))
-			t.WantChoice(r, http.StatusUnsupportedMediaType, "4xx", ClientError)
+			r := t.Patch(s, trickleOf(s.Offer), s.ETag, contentType("text/plain"))
+			t.wantChoice(r, http.StatusUnsupportedMediaType, "4xx", ClientError)
 			if got := r.Header.Get("Accept-Patch"); r.Status == http.StatusUnsupportedMediaType && got != typeFragment {
 				t.Errorf("expected Accept-Patch: %s on the 415, got %q", typeFragment, got)
 			}
@@ -34,7 +34,7 @@ func whipPatchChecks() []Check {
 			for _, kind := range t.supportedKinds() {
 				s := t.openPatchable()
 				t.Want(t.Patch(s, kind.of(s.Offer), ""), "428 without If-Match", Is(http.StatusPreconditionRequired))
-				t.WantIntact(s)
+				t.wantIntact(s)
 				t.Delete(s)
 			}
 		}),
@@ -42,7 +42,7 @@ func whipPatchChecks() []Check {
 			for _, kind := range t.supportedKinds() {
 				s := t.openPatchable()
 				t.Want(t.Patch(s, kind.of(s.Offer), `"nope"`), "412 to a wrong If-Match", Is(http.StatusPreconditionFailed))
-				t.WantIntact(s)
+				t.wantIntact(s)
 				t.Delete(s)
 			}
 		}),
@@ -55,8 +55,8 @@ func whipPatchChecks() []Check {
 		}),
 		row(8, "RFC 9725 4.3.3", Choice, "a quoted star in If-Match, as the RFC shows it, matches like a star", func(t *T) {
 			s := t.openTricklable()
-			t.WantChoice(t.Patch(s, TrickleOf(s.Offer), `"*"`), http.StatusNoContent, "204 or 412", Is(http.StatusNoContent, http.StatusPreconditionFailed))
-			t.WantChoice(t.Patch(s, RestartOf(s.Offer), `"*"`), http.StatusOK, "200, 412 or 422",
+			t.wantChoice(t.Patch(s, trickleOf(s.Offer), `"*"`), http.StatusNoContent, "204 or 412", Is(http.StatusNoContent, http.StatusPreconditionFailed))
+			t.wantChoice(t.Patch(s, restartOf(s.Offer), `"*"`), http.StatusOK, "200, 412 or 422",
 				Is(http.StatusOK, http.StatusPreconditionFailed, http.StatusUnprocessableEntity))
 		}),
 		row(9, "RFC 9110 13.1.1", Must, "a list of tags matches by any member, and weak tags never match", func(t *T) {
@@ -65,14 +65,14 @@ func whipPatchChecks() []Check {
 				t.Skipf("201 has no ETag")
 			}
 			for _, list := range []string{`"a", ` + s.ETag, s.ETag + `,"b"`, `"a" , ` + s.ETag + ` ,"b"`} {
-				t.Want(t.Patch(s, TrickleOf(s.Offer), list), "204 to the list "+list, Is(http.StatusNoContent))
+				t.Want(t.Patch(s, trickleOf(s.Offer), list), "204 to the list "+list, Is(http.StatusNoContent))
 			}
-			t.Want(t.Patch(s, TrickleOf(s.Offer), "W/"+s.ETag), "412 to the weak tag", Is(http.StatusPreconditionFailed))
-			t.Want(t.Patch(s, TrickleOf(s.Offer), `"a", "b"`), "412 to a list of others", Is(http.StatusPreconditionFailed))
+			t.Want(t.Patch(s, trickleOf(s.Offer), "W/"+s.ETag), "412 to the weak tag", Is(http.StatusPreconditionFailed))
+			t.Want(t.Patch(s, trickleOf(s.Offer), `"a", "b"`), "412 to a list of others", Is(http.StatusPreconditionFailed))
 		}),
 		row(10, "Sluice", Choice, "a trickle fragment without If-Match is refused, unless the server allows it", func(t *T) {
 			s := t.openTricklable()
-			t.WantChoice(t.Patch(s, TrickleOf(s.Offer), ""), http.StatusPreconditionRequired, "204 or 428",
+			t.wantChoice(t.Patch(s, trickleOf(s.Offer), ""), http.StatusPreconditionRequired, "204 or 428",
 				Is(http.StatusNoContent, http.StatusPreconditionRequired))
 		}),
 		row(11, "RFC 9725 4.3.1", Client, "concurrent fragments are all accepted", checkParallelTrickle),
@@ -81,8 +81,8 @@ func whipPatchChecks() []Check {
 			s := t.openPatchable()
 			t.Delete(s)
 			for _, at := range []string{s.URL, unknownSession(s.URL), malformedSession(s.URL)} {
-				r := t.Do(Request{Method: http.MethodPatch, URL: at, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", s.ETag))
-				t.WantChoice(r, http.StatusNotFound, "404 or 410", Is(http.StatusNotFound, http.StatusGone))
+				r := t.Do(Request{Method: http.MethodPatch, URL: at, Type: typeFragment, Body: trickleOf(s.Offer)}.With("If-Match", s.ETag))
+				t.wantChoice(r, http.StatusNotFound, "404 or 410", Is(http.StatusNotFound, http.StatusGone))
 			}
 		}),
 	}
@@ -95,7 +95,7 @@ func (t *T) openPatchable() *Session {
 	if s.ETag != "" {
 		return s
 	}
-	if r := t.Patch(s, TrickleOf(s.Offer), "*"); unsupported(r) {
+	if r := t.Patch(s, trickleOf(s.Offer), "*"); unsupported(r) {
 		t.Skipf("the server does not support fragments: %v", r)
 	}
 	return s
@@ -115,8 +115,8 @@ func (t *T) supportedKinds() []fragmentKind {
 	var list []fragmentKind
 	var refused *Response
 	for _, kind := range []fragmentKind{
-		{TrickleOf, "204 to a trickle", Is(http.StatusNoContent)},
-		{RestartOf, "2xx to a restart", Success}, // WHIP-RST-01 checks the exact status
+		{trickleOf, "204 to a trickle", Is(http.StatusNoContent)},
+		{restartOf, "2xx to a restart", Success}, // WHIP-RST-01 checks the exact status
 	} {
 		if r, ok := t.supports(kind.of); ok {
 			list = append(list, kind)
@@ -175,21 +175,21 @@ func checkMalformedFragments(t *T) {
 		"an empty body":       "",
 		"a pwd without ufrag": "a=ice-pwd:" + pwd + "\r\nm=audio 9 RTP/AVP 0\r\na=mid:0\r\n",
 		"a ufrag without pwd": "a=ice-ufrag:" + ufrag + "\r\nm=audio 9 RTP/AVP 0\r\na=mid:0\r\n",
-		"a fragment with NUL": TrickleOf(s.Offer) + "a=x\x00\r\n",
+		"a fragment with NUL": trickleOf(s.Offer) + "a=x\x00\r\n",
 		"a short pwd":         Fragment("abcdef", "short", "0", ""),
 		"a short ufrag":       Fragment("ab", randomText(12), "0", ""),
 	} {
 		r := t.Patch(s, body, or(s.ETag, "*"))
-		t.WantChoice(r, http.StatusBadRequest, "4xx to "+name, ClientError)
+		t.wantChoice(r, http.StatusBadRequest, "4xx to "+name, ClientError)
 	}
-	t.WantIntact(s)
+	t.wantIntact(s)
 }
 
 // wantPartialSupport checks that a server that supports only trickle or only restarts
 // returns 422 for the other.
 func (t *T) wantPartialSupport(s *Session) {
-	trickle := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
-	restart := t.Patch(s, RestartOf(s.Offer), "*")
+	trickle := t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*"))
+	restart := t.Patch(s, restartOf(s.Offer), "*")
 	switch {
 	case Success(trickle.Status) && Success(restart.Status):
 		t.Skipf("the server supports both trickle and restarts")
@@ -218,7 +218,7 @@ func checkParallelTrickle(t *T) {
 		})
 	}
 	wg.Wait()
-	t.WantIntact(s)
+	t.wantIntact(s)
 }
 
 // checkErrorPrecedence sends requests with two errors each and expects the status of
@@ -249,7 +249,7 @@ func checkErrorPrecedence(t *T) {
 		{"a wrong If-Match and a malformed body", with(header("If-Match", `"nope"`)), http.StatusPreconditionFailed},
 		{"a malformed body alone", with(header("If-Match", s.ETag)), http.StatusBadRequest},
 	} {
-		t.WantChoice(t.Do(tc.request), tc.want, "4xx to a request with "+tc.name, ClientError)
+		t.wantChoice(t.Do(tc.request), tc.want, "4xx to a request with "+tc.name, ClientError)
 	}
-	t.WantIntact(s)
+	t.wantIntact(s)
 }

@@ -30,7 +30,7 @@ func whipPostChecks() []Check {
 		row(5, "RFC 9110 15.5.16", Choice, "another media type gets 415 with Accept-Post", func(t *T) {
 			for _, mediaType := range otherTypes {
 				r := t.postAndDelete(t.Room.WHIP, PublishOffer(), contentType(mediaType))
-				t.WantChoice(r, http.StatusUnsupportedMediaType, "4xx", ClientError)
+				t.wantChoice(r, http.StatusUnsupportedMediaType, "4xx", ClientError)
 				if got := r.Header.Get("Accept-Post"); r.Status == http.StatusUnsupportedMediaType && got != typeSDP {
 					t.Errorf("expected Accept-Post: application/sdp on the 415, got %q", got)
 				}
@@ -42,7 +42,7 @@ func whipPostChecks() []Check {
 			}
 		}),
 		row(7, "RFC 9725 4.2", Choice, "an offer without a media type gets 415", func(t *T) {
-			t.WantChoice(t.PostOffer(t.Room.WHIP, PublishOffer(), contentType("")), http.StatusUnsupportedMediaType, "4xx", ClientError)
+			t.wantChoice(t.postOffer(t.Room.WHIP, PublishOffer(), contentType("")), http.StatusUnsupportedMediaType, "4xx", ClientError)
 		}),
 		row(8, "RFC 9725 4.2", Must, "malformed SDP is refused", func(t *T) {
 			for name, body := range malformedOffers() {
@@ -51,11 +51,11 @@ func whipPostChecks() []Check {
 		}),
 		row(9, "Sluice", Choice, "malformed SDP gets 400", func(t *T) {
 			for _, body := range malformedOffers() {
-				t.WantChoice(t.postAndDelete(t.Room.WHIP, body), http.StatusBadRequest, "4xx", ClientError)
+				t.wantChoice(t.postAndDelete(t.Room.WHIP, body), http.StatusBadRequest, "4xx", ClientError)
 			}
 		}),
 		row(10, "Sluice", Choice, "an empty offer gets 400", func(t *T) {
-			t.WantChoice(t.PostOffer(t.Room.WHIP, ""), http.StatusBadRequest, "4xx", ClientError)
+			t.wantChoice(t.postOffer(t.Room.WHIP, ""), http.StatusBadRequest, "4xx", ClientError)
 		}),
 		row(11, "Sluice", Choice, "LF line endings and a missing final line ending are accepted", checkLineEnds),
 		row(12, "RFC 9110 15.5.14", Choice, "an offer of 2 MB gets 413, with and without Content-Length", checkOversize),
@@ -156,7 +156,7 @@ func checkOversize(t *T) {
 		if isRedirect(r.Status) {
 			t.Skipf("the server redirects offers without reading the body")
 		}
-		t.WantChoice(r, http.StatusRequestEntityTooLarge, "413 or 400 to 2 MB "+name, Is(http.StatusRequestEntityTooLarge, http.StatusBadRequest))
+		t.wantChoice(r, http.StatusRequestEntityTooLarge, "413 or 400 to 2 MB "+name, Is(http.StatusRequestEntityTooLarge, http.StatusBadRequest))
 	}
 }
 
@@ -213,11 +213,11 @@ func checkNoEndpoint(t *T) {
 		t.Fatalf("%s is not a URL: %v", t.Room.WHIP, err)
 	}
 	u.Path = path.Join(path.Dir(u.Path), ".conformance "+randomText(8))
-	r := t.PostOffer(u.String(), PublishOffer())
+	r := t.postOffer(u.String(), PublishOffer())
 	if r.Status == http.StatusCreated && !t.Strict() {
 		t.Skipf("the server creates rooms of any name on demand")
 	}
-	t.WantChoice(r, http.StatusNotFound, "403 or 404 to an invalid room name", Is(http.StatusForbidden, http.StatusNotFound, http.StatusUnauthorized))
+	t.wantChoice(r, http.StatusNotFound, "403 or 404 to an invalid room name", Is(http.StatusForbidden, http.StatusNotFound, http.StatusUnauthorized))
 }
 
 // checkPrompt uses the fastest of three attempts, because other checks run

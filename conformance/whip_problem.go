@@ -30,7 +30,7 @@ func invalidRequests() []invalidRequest {
 	}
 	patch := func(name, problem, tag string, change ...func(*Request)) invalidRequest {
 		return invalidRequest{name, problem, func(_ *T, s *Session) Request {
-			r := Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}
+			r := Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: trickleOf(s.Offer)}
 			if tag != "" {
 				r = r.With("If-Match", tag)
 			}
@@ -54,8 +54,8 @@ func invalidRequests() []invalidRequest {
 		post("no common codec", "sdp-no-common-codec", func() string {
 			return Offer(Media{Kind: "video", MID: "0", Direction: "sendonly", Formats: "96", Codecs: "a=rtpmap:96 THEORA/90000\r\n"})
 		}),
-		post("no BUNDLE", "sdp-no-bundle", func() string { return DropLines(PublishOffer(), "a=group:") }),
-		post("no rtcp-mux", "sdp-no-rtcp-mux", func() string { return DropLines(PublishOffer(), "a=rtcp-mux") }),
+		post("no BUNDLE", "sdp-no-bundle", func() string { return dropLines(PublishOffer(), "a=group:") }),
+		post("no rtcp-mux", "sdp-no-rtcp-mux", func() string { return dropLines(PublishOffer(), "a=rtcp-mux") }),
 		post("holdconn", "dtls-setup", func() string { return Edit(PublishOffer(), "a=setup:actpass", "a=setup:holdconn") }),
 		post("another media type", "media-type", PublishOffer, contentType("text/plain")),
 		post("a large offer", "too-large", func() string { return PublishOffer() + strings.Repeat("a=x-filler\r\n", 12<<10) }),

@@ -19,7 +19,7 @@ func whipRestartChecks() []Check {
 				if byTag {
 					tag = or(s.ETag, "*")
 				}
-				t.Want(t.Patch(s, RestartOf(s.Offer), tag), "200 to a restart with If-Match: "+tag, Is(http.StatusOK))
+				t.Want(t.Patch(s, restartOf(s.Offer), tag), "200 to a restart with If-Match: "+tag, Is(http.StatusOK))
 				t.Delete(s)
 			}
 		}),
@@ -51,8 +51,8 @@ func whipRestartChecks() []Check {
 		}),
 		row(7, "RFC 9725 4.3.3", Choice, "a restart accepts the current ETag and no earlier one", func(t *T) {
 			s := t.openRestartable()
-			t.Want(t.Patch(s, RestartOf(s.Offer), s.ETag), "200 to a restart with the current tag", Is(http.StatusOK))
-			t.Want(t.Patch(s, RestartOf(s.Offer), s.ETag), "412 to a restart with the previous tag", Is(http.StatusPreconditionFailed))
+			t.Want(t.Patch(s, restartOf(s.Offer), s.ETag), "200 to a restart with the current tag", Is(http.StatusOK))
+			t.Want(t.Patch(s, restartOf(s.Offer), s.ETag), "412 to a restart with the previous tag", Is(http.StatusPreconditionFailed))
 		}),
 		row(12, "RFC 9725 4.3.3", Choice, "a restart may omit the media line", func(t *T) {
 			s := t.openRestartable()
@@ -62,17 +62,17 @@ func whipRestartChecks() []Check {
 		row(13, "RFC 9725 4.3.3", Choice, "a new ufrag or pwd without the other gets 400 and changes nothing", func(t *T) {
 			s := t.openRestartable()
 			ufrag, pwd := sdpLine(s.Offer, "a=ice-ufrag:"), sdpLine(s.Offer, "a=ice-pwd:")
-			t.WantChoice(t.Patch(s, Fragment(randomText(4), pwd, "0", ""), "*"), http.StatusBadRequest, "4xx to a new ufrag alone", ClientError)
-			t.WantChoice(t.Patch(s, Fragment(ufrag, randomText(12), "0", ""), "*"), http.StatusBadRequest, "4xx to a new pwd alone", ClientError)
-			t.WantIntact(s)
+			t.wantChoice(t.Patch(s, Fragment(randomText(4), pwd, "0", ""), "*"), http.StatusBadRequest, "4xx to a new ufrag alone", ClientError)
+			t.wantChoice(t.Patch(s, Fragment(ufrag, randomText(12), "0", ""), "*"), http.StatusBadRequest, "4xx to a new pwd alone", ClientError)
+			t.wantIntact(s)
 		}),
 		row(14, "RFC 9725 4.3.3", Choice, "the response to a restart uses CRLF and has candidates only in the first section", checkFragmentForm),
 		row(15, "RFC 9725 4.3.3", Client, "of two concurrent restarts the later one wins", checkTwoRestarts),
 		row(16, "RFC 9725 4.3.1", Choice, "a restart whose response was lost may be repeated", func(t *T) {
 			s := t.openRestartable()
-			body := RestartOf(s.Offer)
+			body := restartOf(s.Offer)
 			first, again := t.Patch(s, body, "*"), t.Patch(s, body, "*")
-			t.WantChoice(again, http.StatusOK, "200 or 204", Is(http.StatusOK, http.StatusNoContent))
+			t.wantChoice(again, http.StatusOK, "200 or 204", Is(http.StatusOK, http.StatusNoContent))
 			if parseSDP(first.Body).transportAttr("ice-ufrag") == "" {
 				t.Errorf("expected a fragment with credentials, got %.60q", first.Body)
 			}
@@ -86,7 +86,7 @@ func whipRestartChecks() []Check {
 // openRestartable opens a session. It skips the check if the server does not support
 // ICE restarts.
 func (t *T) openRestartable() *Session {
-	if r, ok := t.supports(RestartOf); !ok {
+	if r, ok := t.supports(restartOf); !ok {
 		t.Skipf("the server does not support ICE restarts: %v", r)
 	}
 	return t.Open(t.Room.WHIP, PublishOffer())
@@ -95,7 +95,7 @@ func (t *T) openRestartable() *Session {
 // restarted opens a session and restarts its ICE.
 func (t *T) restarted() (*Session, *Response) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
-	r := t.Patch(s, RestartOf(s.Offer), "*")
+	r := t.Patch(s, restartOf(s.Offer), "*")
 	if fragmentUnsupported(r.Status) {
 		t.Skipf("the server does not support ICE restarts: %v", r)
 	}
@@ -121,7 +121,7 @@ func checkNewCredentials(t *T) {
 				t.Errorf("expected a new %s, got one that was used before", name)
 			}
 		}
-		r = t.Patch(s, RestartOf(s.Offer), "*")
+		r = t.Patch(s, restartOf(s.Offer), "*")
 	}
 }
 
@@ -173,7 +173,7 @@ func checkFragmentForm(t *T) {
 // shows in the ETag that remains valid.
 func checkTwoRestarts(t *T) {
 	s := t.openRestartable()
-	bodies := []string{RestartOf(s.Offer), RestartOf(s.Offer)}
+	bodies := []string{restartOf(s.Offer), restartOf(s.Offer)}
 	replies := make([]*Response, len(bodies))
 	var wg sync.WaitGroup
 	for i, body := range bodies {
@@ -199,5 +199,5 @@ func checkTwoRestarts(t *T) {
 	if current != 1 {
 		t.Errorf("expected exactly one of two restarts to remain in effect, got %d", current)
 	}
-	t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag), "412 to the tag from before both restarts", Is(http.StatusPreconditionFailed))
+	t.Want(t.Patch(s, trickleOf(s.Offer), s.ETag), "412 to the tag from before both restarts", Is(http.StatusPreconditionFailed))
 }

@@ -169,12 +169,12 @@ func checkRestartMedia(t *T) {
 
 // wantRefusalHarmless sends invalid restarts and checks that the connection survives.
 func (t *T) wantRefusalHarmless(a *Agent) {
-	if r := t.Patch(a.Session, RestartOf(a.Offer), `"stale"`); unsupported(r) {
+	if r := t.Patch(a.Session, restartOf(a.Offer), `"stale"`); unsupported(r) {
 		t.Skipf("the server does not support ICE restarts: %v", r)
 	}
 	for what, r := range map[string]*Response{
-		"a stale ETag":               t.Patch(a.Session, RestartOf(a.Offer), `"stale"`),
-		"a password without a ufrag": t.Patch(a.Session, DropLines(RestartOf(a.Offer), "a=ice-ufrag:"), "*"),
+		"a stale ETag":               t.Patch(a.Session, restartOf(a.Offer), `"stale"`),
+		"a password without a ufrag": t.Patch(a.Session, dropLines(restartOf(a.Offer), "a=ice-ufrag:"), "*"),
 		"a password of 4 characters": t.Patch(a.Session, Fragment(randomText(4), "abcd", sdpLine(a.Offer, "a=mid:"), ""), "*"),
 		"a ufrag of one character":   t.Patch(a.Session, "a=ice-ufrag:x\r\n", "*"),
 	} {

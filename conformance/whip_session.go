@@ -19,7 +19,7 @@ func whipSessionChecks() []Check {
 			}
 		}),
 		location(3, "Sluice", Choice, "Location does not depend on the request's Host and forwarding headers", checkForgedHost),
-		etag(1, "RFC 9725 4.3.1", Must, "201 carries an ETag where ICE restarts are supported", checkETag(RestartOf)),
+		etag(1, "RFC 9725 4.3.1", Must, "201 carries an ETag where ICE restarts are supported", checkETag(restartOf)),
 		etag(2, "RFC 9725 4.3.1", Must, "the ETag is a strong entity tag", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			if s.ETag == "" {
@@ -28,7 +28,7 @@ func whipSessionChecks() []Check {
 			t.wantStrong(s.Created)
 		}),
 		etag(3, "RFC 9725 4.3.1", Must, "a restart changes the ETag and nothing else does", checkTagChanges),
-		etag(4, "RFC 9725 4.3.2", Must, "201 carries an ETag where trickle ICE is supported", checkETag(TrickleOf)),
+		etag(4, "RFC 9725 4.3.2", Must, "201 carries an ETag where trickle ICE is supported", checkETag(trickleOf)),
 		etag(5, "Sluice", Choice, "the ETag is opaque and never reused", checkOpaque),
 	}
 }
@@ -58,7 +58,7 @@ func checkForgedHost(t *T) {
 	}
 	accepted := 0
 	for name, value := range fields {
-		r := t.PostOffer(t.Room.WHIP, PublishOffer(), header(name, value))
+		r := t.postOffer(t.Room.WHIP, PublishOffer(), header(name, value))
 		if r.Status != http.StatusCreated {
 			continue
 		}
@@ -115,11 +115,11 @@ func checkTagChanges(t *T) {
 	if s.ETag == "" {
 		t.Skipf("201 has no ETag")
 	}
-	t.WantIntact(s)
-	t.WantIntact(s) // the previous trickle must not have changed the ETag
+	t.wantIntact(s)
+	t.wantIntact(s) // the previous trickle must not have changed the ETag
 	t.Do(Request{Method: http.MethodGet, URL: s.URL})
-	t.WantIntact(s)
-	r := t.Patch(s, RestartOf(s.Offer), s.ETag)
+	t.wantIntact(s)
+	r := t.Patch(s, restartOf(s.Offer), s.ETag)
 	if r.Status != http.StatusOK {
 		t.Skipf("the server does not support ICE restarts: %v", r)
 	}

@@ -36,7 +36,7 @@ func whipSimulcastChecks() []Check {
 		}),
 		row(5, "RFC 8852", Choice, "simulcast without the RID header extension is refused", func(t *T) {
 			t.simulcastAnswer("0;1;2", "0", "1", "2")
-			offer := DropLines(simulcastOffer("0;1;2", "0", "1", "2"), "a=extmap:10 ")
+			offer := dropLines(simulcastOffer("0;1;2", "0", "1", "2"), "a=extmap:10 ")
 			r := t.postAndDelete(t.Room.WHIP, offer)
 			if a := parseSDP(r.Body); r.Status == http.StatusCreated && !t.Strict() {
 				if a.byMID("1") != nil && a.byMID("1").has("simulcast") {
@@ -44,7 +44,7 @@ func whipSimulcastChecks() []Check {
 				}
 				return
 			}
-			t.WantChoice(r, http.StatusUnprocessableEntity, "201 without simulcast, 400 or 422", unprocessable)
+			t.wantChoice(r, http.StatusUnprocessableEntity, "201 without simulcast, 400 or 422", unprocessable)
 		}),
 		row(6, "RFC 8852", Must, "the answer has the MID and RID header extensions, and repaired RID only if offered", checkLayerExtensions),
 		row(9, "RFC 8851", Should, "unknown rid restrictions are dropped", func(t *T) {
@@ -57,7 +57,7 @@ func whipSimulcastChecks() []Check {
 			t.reportFaults(layerFaults(a, []string{"0", "1"}))
 		}),
 		row(11, "Sluice", Choice, "a server without simulcast accepts the offer and omits the attribute", func(t *T) {
-			r := t.PostOffer(t.Room.WHIP, simulcastOffer("0;1;2", "0", "1", "2"))
+			r := t.postOffer(t.Room.WHIP, simulcastOffer("0;1;2", "0", "1", "2"))
 			t.Want(r, "201", Is(http.StatusCreated))
 			s := parseSDP(r.Body).byMID("1")
 			switch {
@@ -148,7 +148,7 @@ func checkLayerExtensions(t *T) {
 			t.Errorf("expected the header extension %s in the answer, got none", uri)
 		}
 	}
-	r := t.PostOffer(t.Room.WHIP, DropLines(simulcastOffer("0;1;2", "0", "1", "2"), "a=extmap:11 "))
+	r := t.postOffer(t.Room.WHIP, dropLines(simulcastOffer("0;1;2", "0", "1", "2"), "a=extmap:11 "))
 	if r.Status == http.StatusCreated && strings.Contains(r.Body, uriRepairRID) {
 		t.Errorf("expected no header extension %s, since none was offered", uriRepairRID)
 	}

@@ -123,7 +123,7 @@ func checkGCM(t *T) {
 // postActive posts a setup:active offer and reports whether it was accepted. A server
 // may refuse it (RFC 9725 section 4.4.4).
 func (t *T) postActive(a *Agent) bool {
-	resp := t.PostOffer(t.Room.WHIP, a.Offer)
+	resp := t.postOffer(t.Room.WHIP, a.Offer)
 	if unprocessable(resp.Status) {
 		return false
 	}
@@ -152,8 +152,8 @@ func checkEarlyHello(t *T) {
 
 func checkPassive(t *T) {
 	a := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.setup = "passive" })
-	resp := t.PostOffer(t.Room.WHIP, a.Offer)
-	if !t.WantChoice(resp, 201, "201, 400 or 422", Is(201, 400, 422)) || resp.Status != 201 {
+	resp := t.postOffer(t.Room.WHIP, a.Offer)
+	if !t.wantChoice(resp, 201, "201, 400 or 422", Is(201, 400, 422)) || resp.Status != 201 {
 		return
 	}
 	a.adopt(t.sessionOf(resp, a.Offer))
@@ -170,7 +170,7 @@ func checkPassive(t *T) {
 }
 
 func checkFingerprint(t *T) {
-	none := t.postAndDelete(t.Room.WHIP, DropLines(PublishOffer(), "a=fingerprint:"))
+	none := t.postAndDelete(t.Room.WHIP, dropLines(PublishOffer(), "a=fingerprint:"))
 	if t.Strict() {
 		t.Want(none, "400", Is(400))
 	} else {

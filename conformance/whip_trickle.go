@@ -12,14 +12,14 @@ func whipTrickleChecks() []Check {
 	return []Check{
 		row(1, "RFC 9725 4.3.2", Must, "new candidates get 204 with no content", func(t *T) {
 			s := t.openTricklable()
-			r := t.wantTrickled(s, "new candidates", TrickleOf(s.Offer))
+			r := t.wantTrickled(s, "new candidates", trickleOf(s.Offer))
 			if r.Body != "" {
 				t.Errorf("expected no content, got %d bytes", len(r.Body))
 			}
 		}),
 		row(2, "RFC 9725 4.3.2", MustNot, "the 204 to a trickle fragment has no ETag", func(t *T) {
 			s := t.openTricklable()
-			if got := t.wantTrickled(s, "new candidates", TrickleOf(s.Offer)).Header.Get("ETag"); got != "" {
+			if got := t.wantTrickled(s, "new candidates", trickleOf(s.Offer)).Header.Get("ETag"); got != "" {
 				t.Errorf("expected no ETag, got %s", got)
 			}
 		}),
@@ -47,9 +47,9 @@ func whipTrickleChecks() []Check {
 		row(7, "RFC 8840", Choice, "an unknown mid gets 400, and a missing mid means the only section", func(t *T) {
 			s := t.openTricklable()
 			r := t.Patch(s, t.fragmentOf(s, "unknown", hostCandidate), or(s.ETag, "*"))
-			t.WantChoice(r, http.StatusBadRequest, "400 or 422 to an unknown mid", unprocessable)
+			t.wantChoice(r, http.StatusBadRequest, "400 or 422 to an unknown mid", unprocessable)
 			one := t.Open(t.Room.WHIP, Offer(opusSection("sendonly")))
-			t.wantTrickled(one, "no mid with one section", DropLines(t.fragmentOf(one, "0", hostCandidate), "a=mid:"))
+			t.wantTrickled(one, "no mid with one section", dropLines(t.fragmentOf(one, "0", hostCandidate), "a=mid:"))
 		}),
 		row(8, "RFC 8838", Must, "end-of-candidates is accepted at session and media level, repeatedly", func(t *T) {
 			s := t.openTricklable()
@@ -88,7 +88,7 @@ const hostCandidate = "a=candidate:1 1 udp 2130706431 127.0.0.1 40000 typ host\r
 // trickle ICE.
 func (t *T) openTricklable() *Session {
 	s := t.Open(t.Room.WHIP, PublishOffer())
-	r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
+	r := t.Patch(s, trickleOf(s.Offer), or(s.ETag, "*"))
 	if fragmentUnsupported(r.Status) {
 		t.Skipf("the server does not support trickle: %v", r)
 	}
@@ -120,5 +120,5 @@ func checkManyCandidates(t *T) {
 		fmt.Fprintf(&b, "a=candidate:%d 1 udp 2130706431 %s %d typ host\r\n", n+1, address, 10000+n)
 	}
 	t.wantTrickled(s, "500 candidates", t.fragmentOf(s, "0", b.String()))
-	t.WantIntact(s)
+	t.wantIntact(s)
 }

@@ -103,7 +103,7 @@ func (a *Archive) List(room string) []Manifest {
 	a.table.mu.Lock()
 	for _, e := range a.table.entries {
 		if (room == "" || e.Room == room) && e.isVisible() && !e.unreadable && !a.hidden.has(e.ID) {
-			list = append(list, e.info().Summary())
+			list = append(list, e.info().summary())
 		}
 	}
 	a.table.mu.Unlock()
@@ -122,7 +122,7 @@ func (a *Archive) Page(room, after string, limit int) (page []Manifest) {
 			break
 		}
 		if e := a.table.entries[cursorID(cursor)]; e.isVisible() && !a.hidden.has(e.ID) {
-			page = append(page, e.info().Summary())
+			page = append(page, e.info().summary())
 		}
 	}
 	return page

@@ -120,7 +120,7 @@ func (c *Catalog) complete(ctx context.Context, known map[string]Manifest, missi
 		err = c.readAll(ctx, missing, func(r record) {
 			mu.Lock()
 			defer mu.Unlock()
-			found[r.Cursor()] = r.Summary()
+			found[r.Cursor()] = r.summary()
 		})
 	}
 	return found, err

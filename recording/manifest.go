@@ -100,9 +100,9 @@ type Manifest struct {
 // localStore is the value of Manifest.Store for a recording on the node's disk.
 const localStore = "local"
 
-// Summary returns the manifest without the hash chains and spool file lists, which grow
+// summary returns the manifest without the hash chains and spool file lists, which grow
 // with the recording and are only needed for verification, and without SharedWith.
-func (m Manifest) Summary() Manifest {
+func (m Manifest) summary() Manifest {
 	m.Parts, m.SharedWith = slices.Clone(m.Parts), nil
 	for i := range m.Parts {
 		m.Parts[i].Chain, m.Parts[i].Spool = nil, nil

@@ -54,7 +54,7 @@ func (a *Archive) Newest(q NewestQuery) (page []Manifest) {
 	defer a.table.mu.Unlock()
 	isListed := func(id string) bool { return a.table.entries[id].isVisible() && !a.hidden.has(id) }
 	for _, cursor := range a.table.order.newest(q, isListed) {
-		page = append(page, a.table.entries[cursorID(cursor)].info().Summary())
+		page = append(page, a.table.entries[cursorID(cursor)].info().summary())
 	}
 	return page
 }

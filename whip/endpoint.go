@@ -159,7 +159,7 @@ func (e *Endpoint) open(offer *negotiate.Offer, setup session.PublisherSetup, re
 		in.OnSenderReport, in.OnPacket = track.SenderReport, track.TryReceive
 	}
 	p := &publisher{claim: claim}
-	p.events.Types, p.events.Gauge = advertisedEvents, &sse.Gauge{Type: EventDemand, Look: p.demand}
+	p.events.Types, p.events.Gauge = advertisedEvents, &sse.Gauge{Type: eventDemand, Look: p.demand}
 	e.publishers.Add(setup.ID, p)
 	cleanup := func() {
 		e.publishers.Remove(setup.ID)

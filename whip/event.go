@@ -13,12 +13,12 @@ type publisher struct {
 
 // advertisedEvents are the event types of a publisher's session. WHIP does not define
 // events, so they are announced in the same way as those of WHEP.
-var advertisedEvents = []sse.Type{sse.Reconnect, EventDemand}
+var advertisedEvents = []sse.Type{sse.Reconnect, eventDemand}
 
-// EventDemand reports the best layer that any viewer needs, so that the publisher can
+// eventDemand reports the best layer that any viewer needs, so that the publisher can
 // switch off higher ones. Its data is {"rid":"h"}, with a null rid if no video is
 // needed.
-const EventDemand sse.Type = "demand"
+const eventDemand sse.Type = "demand"
 
 func (p *publisher) demand() any {
 	var d struct {

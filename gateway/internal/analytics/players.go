@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// PlayerTimeout is the time without a report after which a player has ended.
-	PlayerTimeout = 45 * time.Second
+	// playerTimeout is the time without a report after which a player has ended.
+	playerTimeout = 45 * time.Second
 
 	causeReportsStopped = "reports-stopped"
 )
@@ -114,7 +114,7 @@ func (c *Collector) endPlayer(e *entry, how ending) {
 
 // checkPlayer ends a player that has stopped reporting. It measures the others once a minute.
 func (c *Collector) checkPlayer(e *entry, now int64) {
-	if now >= e.reported+PlayerTimeout.Milliseconds() {
+	if now >= e.reported+playerTimeout.Milliseconds() {
 		c.endPlayer(e, ending{cause: causeReportsStopped})
 		return
 	}
@@ -122,7 +122,7 @@ func (c *Collector) checkPlayer(e *entry, now int64) {
 		c.measurePlayer(e)
 		e.measureAt = e.nextMinute(now)
 	}
-	c.reschedule(e, min(e.measureAt, e.reported+PlayerTimeout.Milliseconds()))
+	c.reschedule(e, min(e.measureAt, e.reported+playerTimeout.Milliseconds()))
 }
 
 // measurePlayer emits the played time as an interval that ends with the last report. What

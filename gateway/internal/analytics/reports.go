@@ -126,7 +126,7 @@ func (rs *Reports) AddStandalone(p Player, client string, r Report) (Receipt, er
 	rs.sweep(now)
 	key := standaloneKey{p.Protocol, p.Room, r.Player}
 	s := rs.standalone[key]
-	if s != nil && now.Sub(s.seen) >= PlayerTimeout { // the collector has emitted its summary
+	if s != nil && now.Sub(s.seen) >= playerTimeout { // the collector has emitted its summary
 		rs.forget(key, s)
 		s = nil
 	}
@@ -189,7 +189,7 @@ func (rs *Reports) HLSPlayers() map[string]int {
 	bySource := map[source]int{}
 	players, now := map[string]int{}, time.Now()
 	for key, s := range rs.standalone {
-		if key.protocol != schema.HLS || s.ended || now.Sub(s.seen) >= PlayerTimeout {
+		if key.protocol != schema.HLS || s.ended || now.Sub(s.seen) >= playerTimeout {
 			continue
 		}
 		if from := (source{key.room, s.client}); s.client == "" || bySource[from] < maxAudiencePerAddress {
@@ -233,7 +233,7 @@ func (rs *Reports) sweep(now time.Time) {
 	rs.swept = now
 	for id, c := range rs.sessions {
 		switch {
-		case now.Sub(c.seen) <= PlayerTimeout:
+		case now.Sub(c.seen) <= playerTimeout:
 		case rs.exists(id):
 			c.seen = now // so that the next sweeps do not ask again
 		default:
@@ -241,7 +241,7 @@ func (rs *Reports) sweep(now time.Time) {
 		}
 	}
 	for key, s := range rs.standalone {
-		if now.Sub(s.seen) > PlayerTimeout {
+		if now.Sub(s.seen) > playerTimeout {
 			rs.forget(key, s)
 		}
 	}

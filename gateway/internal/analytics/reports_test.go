@@ -98,7 +98,7 @@ func TestSessionReportsAreCumulative(t *testing.T) {
 		wantReportProblem(t, err, "too-many-requests", "interval_ms")
 
 		exists = false
-		time.Sleep(2 * PlayerTimeout)
+		time.Sleep(2 * playerTimeout)
 		rs.sweep(time.Now())
 		if len(rs.sessions) != 0 {
 			t.Errorf("got %d sessions after the end, want none", len(rs.sessions))
@@ -144,7 +144,7 @@ func TestLateReportContinuesInANewSession(t *testing.T) {
 			if _, err := rs.AddStandalone(Player{Protocol: schema.HLS}, "", report); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(PlayerTimeout + time.Second)
+			time.Sleep(playerTimeout + time.Second)
 			rs.swept, report.Continued = time.Now(), true
 		}
 		summaries := checkUsage(t, b.emitted())
@@ -203,7 +203,7 @@ func TestStandaloneLimits(t *testing.T) {
 			t.Errorf("got %+v, %v for 6000 players; want 6 s", receipt, err)
 		}
 
-		time.Sleep(PlayerTimeout + time.Second)
+		time.Sleep(playerTimeout + time.Second)
 		if err := open(1, schema.HLS, "192.0.2.1"); err != nil || len(rs.standalone) != 1 || len(rs.byClient) != 1 || rs.byRoom[""] != 1 {
 			t.Errorf("got %v, %d sessions and %d clients after the timeout; want one of each", err, len(rs.standalone), len(rs.byClient))
 		}

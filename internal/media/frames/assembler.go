@@ -225,7 +225,7 @@ func (a *Assembler) emit(j joinResult, arrived time.Time) {
 		a.keyColor = a.color
 		a.describe(a.recolorKeyframe(*j.track))
 	} else { // it may repeat the headers
-		u.Data, _ = Recolor(a.track.Codec, u.Data, a.keyColor)
+		u.Data, _ = recolor(a.track.Codec, u.Data, a.keyColor)
 	}
 	a.awaitsKeyframe, a.lost = false, false
 }
@@ -234,7 +234,7 @@ func (a *Assembler) emit(j joinResult, arrived time.Time) {
 func (a *Assembler) recolorKeyframe(t Track) Track {
 	u := &a.pending
 	var changed bool
-	u.Data, changed = Recolor(t.Codec, u.Data, a.keyColor)
+	u.Data, changed = recolor(t.Codec, u.Data, a.keyColor)
 	if changed {
 		t = *cmp.Or(NewDescriber(t.Codec).Describe(u.Frame, t.Width, t.Height), &t)
 	}

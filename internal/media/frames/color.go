@@ -80,9 +80,9 @@ func colorOf(packets []*packet.Packet, previous bitstream.Color) bitstream.Color
 	return previous
 }
 
-// Recolor writes the fields that c knows into the headers in a frame, and reports whether their
+// recolor writes the fields that c knows into the headers in a frame, and reports whether their
 // content changed. It may modify data. VP8 has no such fields.
-func Recolor(codec string, data []byte, c bitstream.Color) (result []byte, changed bool) {
+func recolor(codec string, data []byte, c bitstream.Color) (result []byte, changed bool) {
 	switch {
 	case c == bitstream.Color{}:
 	case codec == VP9:

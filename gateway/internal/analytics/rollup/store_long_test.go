@@ -17,7 +17,7 @@ func TestEqualsRecountWithManySeeds(t *testing.T) {
 }
 
 func TestRoomsAndItemsAreBounded(t *testing.T) {
-	const days, perDay = 3, MaxRooms + 500
+	const days, perDay = 3, maxRooms + 500
 	s := open(t, Config{})
 	load(t, s, watched("a", 0, time.Minute))
 	for d := range days {
@@ -28,7 +28,7 @@ func TestRoomsAndItemsAreBounded(t *testing.T) {
 		load(t, s, events...)
 	}
 	got := summarize(t, Query{From: epoch.Add(day), To: epoch.Add(2 * day)}, s)
-	if other := got.Items[0]; len(got.Items) != MaxRooms+1 || other.Key != otherKey || other.ViewerSessions != 500 || got.Truncated {
+	if other := got.Items[0]; len(got.Items) != maxRooms+1 || other.Key != otherKey || other.ViewerSessions != 500 || got.Truncated {
 		t.Errorf("one day: got %d items, first %+v, truncated %v", len(got.Items), other, got.Truncated)
 	}
 	got = summarize(t, allTime(), s)

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxRooms is the number of rooms that a node tells apart per day. Further ones count as "(other)".
-	MaxRooms = 10_000
+	// maxRooms is the number of rooms that a node tells apart per day. Further ones count as "(other)".
+	maxRooms = 10_000
 
 	// A commit only appends to the journal, because the rows of a day are large. These limits
 	// decide when the journal is added to the rows.
@@ -133,7 +133,7 @@ func (o *origin) changesFor(minutesFrom int64, sources ...cells) rowChanges {
 			if rooms[day] == nil {
 				rooms[day] = o.roomsOf(day)
 			}
-			if !rooms[day][room] && len(rooms[day]) >= MaxRooms {
+			if !rooms[day][room] && len(rooms[day]) >= maxRooms {
 				room = otherKey
 			}
 			rooms[day][room] = true

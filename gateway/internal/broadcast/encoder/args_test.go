@@ -33,7 +33,7 @@ func TestValidate(t *testing.T) {
 		"NaN":               func(s *Spec) { s.FPS = math.NaN() },
 		"high rate":         func(s *Spec) { s.FPS = MaxFPS + 1 },
 		"no rungs":          func(s *Spec) { s.Rungs = nil },
-		"many rungs":        func(s *Spec) { s.Rungs = slices.Repeat(s.Rungs, MaxRungs) },
+		"many rungs":        func(s *Spec) { s.Rungs = slices.Repeat(s.Rungs, maxRungs) },
 		"odd side":          func(s *Spec) { s.Rungs[1].Width = 639 },
 		"negative side":     func(s *Spec) { s.Rungs[1].Height = -2 },
 		"upward":            func(s *Spec) { s.Rungs[0].Height = 722 },

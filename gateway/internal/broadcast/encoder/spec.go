@@ -23,7 +23,7 @@ var (
 
 // Limits of a Spec.
 const (
-	MaxRungs = 8
+	maxRungs = 8
 	MaxFPS   = 240
 
 	maxSide        = 16383 // of VP8
@@ -75,8 +75,8 @@ func (s Spec) Validate() error {
 		return err
 	}
 	switch {
-	case len(s.Rungs) < 1 || len(s.Rungs) > MaxRungs:
-		return fmt.Errorf("%w: %d renditions, want 1 to %d", ErrInvalid, len(s.Rungs), MaxRungs)
+	case len(s.Rungs) < 1 || len(s.Rungs) > maxRungs:
+		return fmt.Errorf("%w: %d renditions, want 1 to %d", ErrInvalid, len(s.Rungs), maxRungs)
 	case s.Start < 0 || s.Start > maxMillis:
 		return fmt.Errorf("%w: start time %d ms", ErrInvalid, s.Start)
 	}

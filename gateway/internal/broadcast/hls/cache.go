@@ -50,7 +50,7 @@ type entry struct {
 // size includes a playlist's compressed copy, which may be made later.
 func (e *entry) size() int64 {
 	size := int64(len(e.response.Body))
-	if e.request.IsPlaylist() {
+	if e.request.isPlaylist() {
 		size *= 2
 	}
 	return size + entryOverhead

@@ -80,7 +80,7 @@ func (o *origin) get(ctx context.Context, r Request) (*Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.IsPlaylist() { // requests for media are not authorized
+	if r.isPlaylist() { // requests for media are not authorized
 		o.cfg.Demand(ctx, r.room, "")
 	}
 	response, err := o.ask(ctx, r)
@@ -106,7 +106,7 @@ func (o *origin) ask(ctx context.Context, r Request) (*Response, error) {
 		response.Body, err = p.Multivariant(ctx)
 	case r.generation != response.Generation:
 		_, err = p.Multivariant(ctx) // the client is sent to playlists that exist
-	case r.IsPlaylist():
+	case r.isPlaylist():
 		response.Body, err = p.Playlist(ctx, r.file, r.msn, r.part)
 	default:
 		response.Body, err = p.Object(ctx, r.file)
@@ -204,7 +204,7 @@ func (o *origin) streamFor(r Request, a audience) (*stream, error) {
 		room, _ := o.cfg.Node.Registry.Room(r.room) // with o.mu held, so that the stream gets every later change
 		st.revision.Store(room.Revision)
 		o.streams[r.room] = st
-	} else if r.IsPlaylist() { // requests for media are not authorized
+	} else if r.isPlaylist() { // requests for media are not authorized
 		st.used = time.Now()
 	}
 	return st, nil

@@ -64,7 +64,7 @@ func ParseRequest(room cluster.Room, public bool, generation, file, query string
 	if !isName(generation) || !isName(file) {
 		return r, ErrNotFound
 	}
-	if !r.IsPlaylist() {
+	if !r.isPlaylist() {
 		return r, nil
 	}
 	r.msn, err = directive(query, "_HLS_msn", 1<<53)
@@ -121,11 +121,11 @@ func isName(s string) bool {
 	})
 }
 
-// IsPlaylist reports whether a file name is that of a playlist.
+// isPlaylist reports whether a file name is that of a playlist.
 func IsPlaylist(file string) bool { return strings.HasSuffix(file, ".m3u8") }
 
-// IsPlaylist reports whether r asks for a playlist.
-func (r Request) IsPlaylist() bool { return IsPlaylist(r.file) }
+// isPlaylist reports whether r asks for a playlist.
+func (r Request) isPlaylist() bool { return IsPlaylist(r.file) }
 
 // IsPublic reports whether every caller may have the response to r.
 func (r Request) IsPublic() bool { return r.public }
@@ -134,7 +134,7 @@ func (r Request) IsPublic() bool { return r.public }
 func (r Request) IsBlocking() bool { return r.msn >= 0 }
 
 // mayStart reports whether r may start a new generation. Other requests continue one.
-func (r Request) mayStart() bool { return r.IsPlaylist() && !r.IsBlocking() }
+func (r Request) mayStart() bool { return r.isPlaylist() && !r.IsBlocking() }
 
 // ended returns the error for r in a room that has no stream.
 func (r Request) ended() error {
@@ -148,7 +148,7 @@ func (r Request) lifetime() time.Duration {
 	switch {
 	case r.IsBlocking():
 		return reloadLifetime
-	case r.IsPlaylist():
+	case r.isPlaylist():
 		return playlistLifetime
 	default:
 		return mediaLifetime

@@ -153,10 +153,10 @@ func (b bearer) participant() Participant {
 	return p
 }
 
-// Person returns a key that stays the same when the participant joins again under
+// person returns a key that stays the same when the participant joins again under
 // its identity. It is empty for anonymous callers and for static keys, which
 // several encoders may share.
-func (p Participant) Person() string {
+func (p Participant) person() string {
 	switch {
 	case p.Claimed:
 		return "claimed " + p.Identity

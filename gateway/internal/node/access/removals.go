@@ -72,7 +72,7 @@ func (r *removals) voids(b bearer, room string) bool {
 // add removes the bearer's participant on this node. Call flush afterwards.
 func (r *removals) add(b bearer, room string) {
 	_, registered := r.registry.Room(room)
-	if b.participant().Person() == "" || !registered && b.Admitted.IsZero() {
+	if b.participant().person() == "" || !registered && b.Admitted.IsZero() {
 		return
 	}
 	r.put(removalKey(room, anyone))

@@ -12,7 +12,7 @@ import (
 func (p Principal) Sender(subnet netip.Addr) string {
 	switch {
 	case p.Claimed: // a guest must not use up the rate of the identity that it claims, nor gain by claiming many
-		return subnet.String() + "\n" + p.Participant().Person()
+		return subnet.String() + "\n" + p.Participant().person()
 	case p.Identity != "" || subnet.IsLoopback():
 		return p.Identity
 	default:

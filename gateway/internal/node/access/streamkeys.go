@@ -48,7 +48,7 @@ func MuteKey(registry *cluster.Node, room string, p Participant) string {
 			return p.Key
 		}
 	}
-	return p.Person()
+	return p.person()
 }
 
 // streamKeyOf returns the fields of a key that follow from its secret.

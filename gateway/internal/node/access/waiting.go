@@ -92,7 +92,7 @@ func (a *Authority) skipsWaiting(p Principal, room cluster.Room) bool {
 func (a *Authority) isPresent(ctx context.Context, p Principal, room string) bool {
 	participant, ended, removed := p.Participant(), CallEnded(a.registry, room), a.removals.last(p.bearer(), room)
 	switch {
-	case participant.Person() == "":
+	case participant.person() == "":
 		return false
 	case a.leases.presentAfter(later(ended, removed), p.bearer(), room):
 		return true

@@ -25,7 +25,7 @@ var (
 	ErrClosed           = errors.New("events: closed")
 )
 
-// Config configures a Hub. Zero limits take their values from DefaultConfig.
+// Config configures a Hub. Zero limits take their values from defaultConfig.
 type Config struct {
 	Log *slog.Logger // nil disables logging
 
@@ -52,8 +52,8 @@ type Config struct {
 // DefaultHistory is the number of messages that a room keeps by default.
 const DefaultHistory = 50
 
-// DefaultConfig returns the default limits.
-func DefaultConfig() Config {
+// defaultConfig returns the default limits.
+func defaultConfig() Config {
 	return Config{MaxEvents: 1024, MaxBytes: 256 << 10, MaxListeners: 5000, MaxRooms: 10_000, Linger: time.Minute}
 }
 
@@ -90,7 +90,7 @@ type Hub struct {
 
 // NewHub returns an empty Hub.
 func NewHub(cfg Config) *Hub {
-	def := DefaultConfig()
+	def := defaultConfig()
 	cfg.MaxEvents = cmp.Or(cfg.MaxEvents, def.MaxEvents)
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, def.MaxBytes)
 	cfg.MaxListeners = cmp.Or(cfg.MaxListeners, def.MaxListeners)

@@ -65,7 +65,7 @@ func (k *Keeper) tidy(ctx context.Context) (err error) {
 			_, err = registry.PutEntry(ctx, cluster.Request{}, e)
 		} else if r.Updated.Before(oldest) && !inUse[id] {
 			// The room is read first, so that the record shows a deletion that comes in between.
-			if room, _ := registry.Room(id.Room); !id.IsCurrent(room) && Get(registry, id).Updated.Before(oldest) {
+			if room, _ := registry.Room(id.Room); !id.isCurrent(room) && Get(registry, id).Updated.Before(oldest) {
 				err = registry.DeleteEntry(ctx, cluster.Request{}, Table, id.key())
 			}
 		}

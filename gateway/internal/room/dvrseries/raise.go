@@ -11,7 +11,7 @@ import (
 // LastRaise returns the latest change that has raised keep.
 func (r Record) LastRaise() (KeepChange, bool) {
 	for _, c := range slices.Backward(r.Keeps) {
-		if !c.Lowers() {
+		if !c.lowers() {
 			return c, true
 		}
 	}
@@ -32,7 +32,7 @@ func (r Record) DoubtsErasure(d *cluster.DVR) bool {
 // LacksRaise reports whether the record should have a raise of keep at a time, and does not.
 func (r Record) LacksRaise(at time.Time) bool {
 	return !r.IsDeleted() && !r.HasForgotten(at) && time.Until(at) <= MaxClockSkew &&
-		!slices.ContainsFunc(r.Keeps, func(c KeepChange) bool { return !c.Lowers() && c.At.UnixMilli() == at.UnixMilli() })
+		!slices.ContainsFunc(r.Keeps, func(c KeepChange) bool { return !c.lowers() && c.At.UnixMilli() == at.UnixMilli() })
 }
 
 // AddRaise adds a raise of keep that the registry lacks. Its From must be 0, so that it only protects

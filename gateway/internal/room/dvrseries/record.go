@@ -22,8 +22,8 @@ const (
 
 	// MaxKeep is the most that a room keeps, in seconds.
 	MaxKeep = 31 * 24 * 3600
-	// MaxEarlier limits the earlier series of a room.
-	MaxEarlier = 32
+	// maxEarlier limits the earlier series of a room.
+	maxEarlier = 32
 	// MaxClockSkew is how far in the future an order may be dated before its clock counts as wrong.
 	MaxClockSkew = 10 * time.Second
 
@@ -42,8 +42,8 @@ type ID struct {
 // Current returns the series that a room with dvr writes.
 func Current(r cluster.Room) ID { return ID{r.Name, r.DVR.Started.UnixNano()} }
 
-// IsCurrent reports whether a room writes the series.
-func (id ID) IsCurrent(r cluster.Room) bool { return r.DVR != nil && Current(r) == id }
+// isCurrent reports whether a room writes the series.
+func (id ID) isCurrent(r cluster.Room) bool { return r.DVR != nil && Current(r) == id }
 
 func (id ID) key() string { return id.Room + "/" + strconv.FormatInt(id.Started, 10) }
 
@@ -82,8 +82,8 @@ type KeepChange struct {
 	Spared   time.Time `json:"spared,omitzero"`
 }
 
-// Lowers reports whether the change orders a deletion.
-func (c KeepChange) Lowers() bool { return c.To < c.From }
+// lowers reports whether the change orders a deletion.
+func (c KeepChange) lowers() bool { return c.To < c.From }
 
 // Earlier is a series that a room serves, but no longer writes.
 type Earlier struct {
@@ -125,7 +125,7 @@ func (r *Record) correctClock(now time.Time) (changed bool) {
 	for _, c := range r.Keeps {
 		if c.At.Sub(now) > MaxClockSkew {
 			changed = true
-			if !c.Lowers() {
+			if !c.lowers() {
 				continue
 			}
 			c.At, c.Original = now.UTC(), later(c.Original, c.At)
@@ -143,7 +143,7 @@ func (r *Record) addKeepChange(c KeepChange) {
 	r.correctClock(c.At)
 	r.Keeps = append(r.Keeps, c)
 	for len(r.Keeps) > maxKeepChanges {
-		if oldest := r.Keeps[0]; oldest.Lowers() {
+		if oldest := r.Keeps[0]; oldest.lowers() {
 			r.Erased = later(r.Erased, oldest.At.Add(-time.Duration(oldest.To)*time.Second))
 		}
 		r.Keeps = r.Keeps[1:]

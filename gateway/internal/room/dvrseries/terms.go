@@ -15,7 +15,7 @@ func (r Record) Terms(from time.Time, keep int, now time.Time) Terms {
 	for _, change := range r.Keeps {
 		switch at := change.dateFor(from, now).Truncate(time.Millisecond); { // the precision of a chunk's times
 		case !from.Before(at):
-		case change.Lowers():
+		case change.lowers():
 			t.Keep = min(t.Keep, change.To)
 			t.Ordered = later(t.Ordered, earlier(at, now).Add(-seconds(change.To)))
 		default:

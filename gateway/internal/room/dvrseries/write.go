@@ -60,8 +60,8 @@ func Plan(registry Registry, before cluster.Room, after *cluster.DVR, intent Int
 			w.reopen(ID{id.Room, orphan.Started})
 		}
 	}
-	if len(r.Earlier) > MaxEarlier {
-		return nil, problem.InvalidField("A room can serve the DVR video of at most %d earlier rooms of its name. Wait until some of it has expired.", MaxEarlier)
+	if len(r.Earlier) > maxEarlier {
+		return nil, problem.InvalidField("A room can serve the DVR video of at most %d earlier rooms of its name. Wait until some of it has expired.", maxEarlier)
 	}
 	return w, nil
 }
@@ -94,7 +94,7 @@ func (w *Write) addTombstones(id ID, after *cluster.DVR) {
 	if w.intent.EraseBeyondKeep {
 		keep = MaxKeep
 	}
-	if id.IsCurrent(w.before) && r.DoubtsErasure(after) {
+	if id.isCurrent(w.before) && r.DoubtsErasure(after) {
 		switch {
 		case w.intent.AdoptBeyondKeep:
 			r.Adopted, after.Erased = later(r.Adopted, after.Erased), r.Erased

@@ -52,7 +52,7 @@ func (p *Placer) overflow(ctx context.Context, o Offer) string {
 	}
 	search, cancel := context.WithTimeout(ctx, overflowTimeout)
 	defer cancel()
-	for _, nodes := range [][]cluster.Member{p.Nearest(), p.Candidates()} {
+	for _, nodes := range [][]cluster.Member{p.nearest(), p.Candidates()} {
 		nodes = slices.DeleteFunc(nodes, func(m cluster.Member) bool { return p.declined.has(o.Room, m.Node) })
 		slices.SortFunc(nodes, byHash(o.Room)) // a room fills one node after the other, because each takes a copy
 		for _, m := range nodes {

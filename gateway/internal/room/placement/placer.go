@@ -182,7 +182,7 @@ func (p *Placer) leastLoaded() string {
 	if available && own.CPU < busyLoad {
 		return p.node.ID
 	}
-	candidates := p.Nearest()
+	candidates := p.nearest()
 	if len(candidates) == 0 {
 		return p.node.ID
 	}
@@ -204,7 +204,7 @@ func (p *Placer) Claim(ctx context.Context, room string) (cluster.Owner, error) 
 		return owner, nil
 	}
 	if !p.acceptsRooms() {
-		candidates := p.Nearest()
+		candidates := p.nearest()
 		if len(candidates) == 0 {
 			return cluster.Owner{}, problem.New("stopping")
 		}

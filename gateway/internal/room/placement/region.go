@@ -99,9 +99,9 @@ func (p *Placer) candidatesIn(region string) []cluster.Member {
 	return slices.DeleteFunc(p.Candidates(), func(m cluster.Member) bool { return m.Region != region })
 }
 
-// Nearest returns the Candidates of this node's region, or all of them if there are
+// nearest returns the Candidates of this node's region, or all of them if there are
 // none or this node has no region.
-func (p *Placer) Nearest() []cluster.Member {
+func (p *Placer) nearest() []cluster.Member {
 	if p.node.Region != "" {
 		if near := p.candidatesIn(p.node.Region); len(near) > 0 {
 			return near
@@ -136,7 +136,7 @@ func (p *Placer) steer(o Offer, owner string) string {
 	case owner == "" || p.node.Region == "":
 		return ""
 	case !p.acceptsRooms() || p.node.Load().Full:
-		return p.choose(p.Nearest(), owner)
+		return p.choose(p.nearest(), owner)
 	case p.isNearlyFull(p.node.ID): // it counts as full only after it has refused a viewer
 		return p.choose(p.withSpareCapacity(p.candidatesIn(p.node.Region)), owner)
 	}
@@ -163,7 +163,7 @@ func (p *Placer) Successor(owner string) string {
 	if p.relayMode == "never" {
 		return owner
 	}
-	return cmp.Or(p.choose(p.Nearest(), owner), owner)
+	return cmp.Or(p.choose(p.nearest(), owner), owner)
 }
 
 // choose returns the candidate that should serve a viewer, or "" if there is none. That is

@@ -30,7 +30,7 @@ type expectRequest struct {
 // the ones that have had their turn, unless they are busy, so that a client is disconnected only once.
 func (o *Owner) Successors() []cluster.Member {
 	justRestarted := o.justRestarted() // first, so that a node whose load arrives meanwhile is in either list
-	candidates, version := o.placer.Nearest(), o.node.Registry.Self().Version
+	candidates, version := o.placer.nearest(), o.node.Registry.Self().Version
 	done := slices.DeleteFunc(slices.Clone(candidates), func(m cluster.Member) bool {
 		hadTurn := m.Version > version || o.hasRestartedWithin(m.Node, rollingPeriod)
 		load, _ := o.node.Registry.Load(m.Node)

@@ -113,7 +113,7 @@ func (s *Service) isHeldElsewhere(ctx context.Context, id string) (bool, error) 
 // FindInterrupted returns a manual recording whose node is unreachable. The result can
 // only be passed to Stop, which keeps the recording from resuming.
 func (s *Service) FindInterrupted(id string) (_ Found, ok bool) {
-	m, ok := s.Requests.Find(id)
+	m, ok := s.Requests.find(id)
 	return Found{Manifest: m}, ok
 }
 
@@ -160,6 +160,6 @@ func (s *Service) Delete(ctx context.Context, found Found, identity string, addr
 	if err := found.Source.Delete(ctx, found.ID); err != nil {
 		return err
 	}
-	s.Requests.StopDeleted(ctx, found.Manifest)
+	s.Requests.stopDeleted(ctx, found.Manifest)
 	return nil
 }

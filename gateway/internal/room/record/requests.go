@@ -102,8 +102,8 @@ func (q *Requests) Stop(ctx context.Context, m recording.Manifest) (exists, comm
 	return exists, exists && r.Stopped
 }
 
-// StopDeleted ends the request whose latest recording, m, a client has deleted.
-func (q *Requests) StopDeleted(ctx context.Context, m recording.Manifest) {
+// stopDeleted ends the request whose latest recording, m, a client has deleted.
+func (q *Requests) stopDeleted(ctx context.Context, m recording.Manifest) {
 	if _, continued := q.running(m.Options); continued || m.Cause == recorder.Rotated {
 		return // the registry may not have the next recording yet
 	}
@@ -123,8 +123,8 @@ func (q *Requests) StopWaiting(ctx context.Context, room string) (stopped bool) 
 	return stopped
 }
 
-// Find returns the first or the latest recording of a request, as it was while in progress.
-func (q *Requests) Find(id string) (recording.Manifest, bool) {
+// find returns the first or the latest recording of a request, as it was while in progress.
+func (q *Requests) find(id string) (recording.Manifest, bool) {
 	for _, r := range q.load("") {
 		for _, m := range []recording.Manifest{r.Latest, r.First} {
 			if m.ID == id {

@@ -82,8 +82,8 @@ func (e *endpoint) status() Status {
 	return s
 }
 
-// Ping is the type of the test event that [Outbox.Ping] sends. It has no room.
-const Ping events.Type = "ping"
+// ping is the type of the test event that [Outbox.Ping] sends. It has no room.
+const ping events.Type = "ping"
 
 // Pong is the result of a ping to one endpoint.
 type Pong struct {
@@ -95,10 +95,10 @@ type Pong struct {
 	Failure  string
 }
 
-// Ping sends an empty test event to every endpoint, without retries. An endpoint that
+// ping sends an empty test event to every endpoint, without retries. An endpoint that
 // accepts it resumes delivery of its pending events immediately.
 func (o *Outbox) Ping(ctx context.Context) ([]Pong, error) {
-	body, err := marshalBody(events.Event{Time: events.Time(time.Now()), Type: Ping, Data: json.RawMessage(`{}`)})
+	body, err := marshalBody(events.Event{Time: events.Time(time.Now()), Type: ping, Data: json.RawMessage(`{}`)})
 	if err != nil {
 		return nil, err
 	}
