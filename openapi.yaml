@@ -1920,7 +1920,7 @@ paths:
                 publication: { type: string, pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "Record only this publication. Default: all current and future publications, each in its own file." }
                 layers: { type: string, enum: ["", best, all], description: "Simulcast layers to record: the best one received (default), or all, each in its own file." }
                 compose: { type: string, enum: ["", grid, speaker], description: "Also render one MP4 of all publications, in this layout, when the recording ends (docs/recording.md#compose-one-video). A node without ffmpeg responds with 503 and records nothing." }
-                share: { type: [boolean, "null"], description: "Let participants who have a JWT with `publish`, and the parties of a call, watch the recording. Invited guests need a link from `POST /v1/recordings/{recording}/links` (docs/recording.md#share-it-with-the-participants). Default: `--record-share`. Responds with 409 `upgrade-pending` while the cluster has an older node." }
+                share: { type: [boolean, "null"], description: "Let participants who have a JWT with `publish`, and the parties of a call, watch the recording. Invited guests need a link from `POST /v1/recordings/{recording}/links` (docs/recording.md#share-it-with-the-participants). Default: `--record-share`." }
             example: { publication: main }
       responses:
         "201":
@@ -2003,8 +2003,7 @@ paths:
         Requires `record` in the recording's room. Anyone who has the link can play and download this recording until the link expires
         or is revoked, or the recording is deleted. Deleting the room or revoking the creator's token does not end the link.
 
-        A recording can have 100 links (409 `too-many-links`), which count against the tenant's quota (409 `registry-quota`). Returns 409
-        `upgrade-pending` while the cluster has a node of an older release.
+        A recording can have 100 links (409 `too-many-links`), which count against the tenant's quota (409 `registry-quota`).
       requestBody:
         content:
           application/json:
@@ -3417,7 +3416,7 @@ components:
         health:
           type: [string, "null"]
           enum: [good, offline, encoder, node, viewers, null]
-          description: The `verdict` of `/v1/rooms/{room}/health`, up to a second old. Null if the room is on a node of an earlier release.
+          description: The `verdict` of `/v1/rooms/{room}/health`, up to a second old.
         publications: { type: integer, minimum: 0, description: "The number of publications that have a publisher, including those that are not live yet." }
         viewers: { type: integer, minimum: 0, description: The sessions of WebRTC and RTSP viewers. }
         audience: { type: integer, minimum: 0, description: "`viewers` plus, while the room is live, a self-reported estimate of the HLS viewers." }
@@ -3724,7 +3723,7 @@ components:
             next: { type: string, description: The next step for a client in this role. }
             type: { type: string, description: The page that explains the cause. }
         since: { $ref: "#/components/schemas/time", description: "When the node created the session. For WebRTC that is at the offer, before the connection is established." }
-        protocol: { type: string, enum: [webrtc, rtmp, srt, rtsp], description: Omitted only for a session on a node of an older release. }
+        protocol: { type: string, enum: [webrtc, rtmp, srt, rtsp] }
         transport: { type: string, enum: [udp, tcp, relay], description: How the media travels; `relay` is the node's own TURN server. It is also `udp` until the client has been reached. }
         layer:
           type: object
