@@ -16,7 +16,6 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/gateway/internal/api/control"
 )
 
 // roomsOf returns a function that runs `sluice rooms` against url.
@@ -126,12 +125,12 @@ func TestRoomSettings(t *testing.T) {
 	const password = ` "pass" #1 ü`
 	got := decodeOutput[roomView](t, rooms("create studio --json --wait --public true --conflict replace --max-publications 3 --max-viewers 1,000 --history -1 "+
 		"--member-proof token --guests subscribe --record auto --program cam --transcode auto --hls --rtsp --latency smooth --backup spare --program-audio mic --direct auto --waiting-room", "--members", "Ann B;x,bob", "--password-file", keyFile(t, "\ufeff"+password+" \t\r\n  \r\n")))
-	want := roomView{URLs: got.URLs, RoomView: control.RoomView{
+	want := roomView{
 		Name: "studio", Wait: true, Public: true, Conflict: "replace", MaxPublications: 3, MaxViewers: 1000, History: -1, MemberProof: "token",
 		Guests: []auth.Grant{auth.Subscribe}, Record: "auto", Program: new("cam"), Members: []string{"Ann B;x", "bob"}, Protected: true,
 		Transcode: "auto", HLS: true, RTSP: true, Latency: "smooth", Backup: new("spare"), ProgramAudio: new("mic"),
-		ReconnectWindow: 30, Health: new("offline"), Created: got.Created, Warnings: got.Warnings,
-	}}
+		ReconnectWindow: 30, Health: new("offline"), Created: got.Created, URLs: got.URLs, Warnings: got.Warnings,
+	}
 	want.Direct = "auto"
 	want.WaitingRoom = true
 	if !reflect.DeepEqual(got, want) {

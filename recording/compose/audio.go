@@ -32,8 +32,8 @@ const followTimestamps = "asetpts='min(PTS,if(N,PREV_OUTPTS)+10/TB)',aresample=4
 // It decodes one part at a time and adds it to a file, so any number of them may overlap.
 func (j *job) mixAudio(ctx context.Context) (name string, levels loudness, err error) {
 	name = filepath.Join(j.Work, "audio.m4a")
-	levelsFile := filepath.Join(j.Work, "levels.json")                                                            // written last
-	if data, err := os.ReadFile(levelsFile); err == nil && json.Unmarshal(data, &levels) == nil && exists(name) { //nolint:gosec // a file in the work directory
+	levelsFile := filepath.Join(j.Work, "levels.json") // written last
+	if data, err := os.ReadFile(levelsFile); err == nil && json.Unmarshal(data, &levels) == nil && exists(name) {
 		return name, levels, nil
 	}
 	sum, err := os.OpenFile(filepath.Join(j.Work, "audio.pcm"), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)

@@ -147,7 +147,7 @@ func (j *job) report(from, to float64, done, total int) {
 }
 
 func copyFile(w io.Writer, name string) error {
-	f, err := os.Open(name) //nolint:gosec // a file in the work directory
+	f, err := os.Open(name)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func copyFile(w io.Writer, name string) error {
 }
 
 func syncFile(name string) error {
-	f, err := os.OpenFile(name, os.O_WRONLY, 0) //nolint:gosec // a file in the work directory
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}

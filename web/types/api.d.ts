@@ -281,7 +281,7 @@ export interface Joined {
   identity: string;
   whip: string;
   events: string;
-  grants?: string[];
+  grants: string[];
   ice_servers: RTCIceServer[];
   waiting_room?: boolean;
   e2ee?: boolean;
@@ -402,7 +402,7 @@ export interface PhoneSnapshot {
   calls: Call[];
   missed?: { from: string; created: string }[];
   presence: Presence[];
-  recordings?: SharedRecording[];
+  recordings: SharedRecording[];
 }
 
 // A call, as one of its parties sees it.

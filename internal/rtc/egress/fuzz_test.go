@@ -28,7 +28,7 @@ func FuzzHeader(f *testing.F) {
 		h.form = ids.form(seq&1 == 0)
 		for len(elements) >= 2 {
 			kind, n := packet.ExtensionKind(elements[0]), min(int(elements[1]), len(elements)-2)
-			h.forward = append(h.forward, packet.HeaderExtension{kind, elements[2 : 2+n]})
+			h.forward = append(h.forward, packet.HeaderExtension{Kind: kind, Value: elements[2 : 2+n]})
 			elements = elements[2+n:]
 		}
 		b := bytes.Repeat([]byte{0xee}, bufferSize)
@@ -113,7 +113,7 @@ func (r *rewriteFuzzer) step(b []byte) {
 		r.newest[i] += gap
 		p := src.packet(r.newest[i], uint32(b[2])*3000, payload)
 		p.Key, p.Marker = key, b[3]&2 != 0
-		p.Extensions = []packet.HeaderExtension{{packet.ExtensionKind(b[3]), b[1:]}}
+		p.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionKind(b[3]), Value: b[1:]}}
 		return p
 	}
 	switch b[0] % 12 {

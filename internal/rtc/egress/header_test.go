@@ -24,7 +24,7 @@ func TestHeaderExtensions(t *testing.T) {
 		forward []packet.HeaderExtension
 		want    map[uint8]string
 	}{
-		{"none negotiated", nil, "0", []packet.HeaderExtension{{packet.ExtensionAudioLevel, []byte{1}}}, nil},
+		{"none negotiated", nil, "0", []packet.HeaderExtension{{Kind: packet.ExtensionAudioLevel, Value: []byte{1}}}, nil},
 		{"mid only", all, "audio", nil, map[uint8]string{4: "audio"}},
 		{"longest mid", all, "0123456789abcdef", nil, map[uint8]string{4: "0123456789abcdef"}},
 		{"mid too long", all, "0123456789abcdefg", nil, nil},
@@ -33,31 +33,31 @@ func TestHeaderExtensions(t *testing.T) {
 			"ids out of range",
 			map[packet.ExtensionKind]uint8{packet.ExtensionAudioLevel: 0, packet.ExtensionKinds: 3, 255: 4},
 			"0",
-			[]packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}, {packet.ExtensionKinds, []byte{1}}, {255, []byte{1}}},
+			[]packet.HeaderExtension{{Kind: packet.ExtensionOrientation, Value: []byte{1}}, {Kind: packet.ExtensionKinds, Value: []byte{1}}, {Kind: 255, Value: []byte{1}}},
 			nil,
 		},
 		{
 			"ids above 14",
 			map[packet.ExtensionKind]uint8{packet.ExtensionMID: 15, packet.ExtensionTransportCC: 5, packet.ExtensionColorSpace: 255},
 			"0",
-			[]packet.HeaderExtension{{packet.ExtensionColorSpace, hdr}},
+			[]packet.HeaderExtension{{Kind: packet.ExtensionColorSpace, Value: hdr}},
 			map[uint8]string{15: "0", 255: string(hdr)},
 		},
 		{"empty and too long values", all, "", []packet.HeaderExtension{
-			{packet.ExtensionAudioLevel, nil}, {packet.ExtensionColorSpace, make([]byte, maxExtension+1)},
+			{Kind: packet.ExtensionAudioLevel, Value: nil}, {Kind: packet.ExtensionColorSpace, Value: make([]byte, maxExtension+1)},
 		}, nil},
 		{"the first of a kind", all, "", []packet.HeaderExtension{
-			{packet.ExtensionAudioLevel, []byte{1}}, {packet.ExtensionAudioLevel, []byte{2}},
+			{Kind: packet.ExtensionAudioLevel, Value: []byte{1}}, {Kind: packet.ExtensionAudioLevel, Value: []byte{2}},
 		}, map[uint8]string{6: "\x01"}},
 		{"not the gateway's own", all, "0", []packet.HeaderExtension{
-			{packet.ExtensionMID, []byte("x")}, {packet.ExtensionTransportCC, []byte{1, 2}},
+			{Kind: packet.ExtensionMID, Value: []byte("x")}, {Kind: packet.ExtensionTransportCC, Value: []byte{1, 2}},
 		}, map[uint8]string{4: "0"}},
 		{"everything", all, "0123456789abcdef", []packet.HeaderExtension{
-			{packet.ExtensionAudioLevel, full},
-			{packet.ExtensionOrientation, full},
-			{packet.ExtensionAbsCaptureTime, full},
-			{packet.ExtensionPlayoutDelay, full},
-			{packet.ExtensionColorSpace, full},
+			{Kind: packet.ExtensionAudioLevel, Value: full},
+			{Kind: packet.ExtensionOrientation, Value: full},
+			{Kind: packet.ExtensionAbsCaptureTime, Value: full},
+			{Kind: packet.ExtensionPlayoutDelay, Value: full},
+			{Kind: packet.ExtensionColorSpace, Value: full},
 		}, map[uint8]string{4: "0123456789abcdef", 6: string(full), 7: string(full), 8: string(full), 9: string(full), 10: string(full)}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestHeaderWithHDR(t *testing.T) {
 		{true, hdr[:4], hdr[:4], oneByteHeader},
 		{false, hdr, hdr[:4], oneByteHeader},
 	} {
-		h := header{mid: "1", ids: &ids, form: ids.form(tc.mixed), playoutDelay: 5<<24 | 0x616263, forward: []packet.HeaderExtension{{packet.ExtensionColorSpace, tc.value}}}
+		h := header{mid: "1", ids: &ids, form: ids.form(tc.mixed), playoutDelay: 5<<24 | 0x616263, forward: []packet.HeaderExtension{{Kind: packet.ExtensionColorSpace, Value: tc.value}}}
 		b := make([]byte, maxHeader)
 		var got rtp.Header
 		if _, err := got.Unmarshal(b[:h.put(b)]); err != nil {
@@ -130,7 +130,7 @@ func typicalHeader() (h header, b []byte) {
 	ids := newExtensionIDs(map[packet.ExtensionKind]uint8{packet.ExtensionMID: 1, packet.ExtensionTransportCC: 2, packet.ExtensionOrientation: 3})
 	return header{
 		payloadType: 96, marker: true, ssrc: 1, mid: "1", ids: &ids, hasTransport: true,
-		forward: []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}},
+		forward: []packet.HeaderExtension{{Kind: packet.ExtensionOrientation, Value: []byte{1}}},
 	}, make([]byte, bufferSize)
 }
 

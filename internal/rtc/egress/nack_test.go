@@ -99,7 +99,7 @@ func TestNACKAnsweredByIdenticalPacket(t *testing.T) {
 			for i := range uint64(5) {
 				p := src.packet(base+i, 0, "payload")
 				p.Key = i == 0
-				p.Extensions = []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{byte(i)}}}
+				p.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionOrientation, Value: []byte{byte(i)}}}
 				s.Write(p)
 			}
 			sent := client.take()[1:]
@@ -301,7 +301,7 @@ func TestNACKOfChangedPacket(t *testing.T) {
 		{"timestamp", func(p *packet.Packet) { p.Timestamp++ }},
 		{"marker", func(p *packet.Packet) { p.Marker = true }},
 		{"extension added", func(p *packet.Packet) {
-			p.Extensions = []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}}
+			p.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionOrientation, Value: []byte{1}}}
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -39,7 +39,7 @@ func TestPlayoutDelay(t *testing.T) {
 				return got[0].SequenceNumber
 			}
 			p := src.key(base, 0, "key")
-			p.Extensions = []packet.HeaderExtension{{packet.ExtensionPlayoutDelay, []byte{0, 0x10, 2}}}
+			p.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionPlayoutDelay, Value: []byte{0, 0x10, 2}}}
 			s.Join(src, videoFormat, []*packet.Packet{p})
 			seq := receive(videoSSRC)
 			s.SetPlayoutDelay(time.Minute, time.Minute) // too late

@@ -31,10 +31,10 @@ func TestStreamRewrites(t *testing.T) {
 			p := src.packet(base+2, 4000, "k2")
 			p.Marker = true
 			p.Extensions = []packet.HeaderExtension{
-				{packet.ExtensionOrientation, []byte{2}},
-				{packet.ExtensionAudioLevel, []byte{9}},        // not negotiated for video
-				{packet.ExtensionMID, []byte("theirs")},        // never forwarded
-				{packet.ExtensionColorSpace, make([]byte, 17)}, // too long for one byte
+				{Kind: packet.ExtensionOrientation, Value: []byte{2}},
+				{Kind: packet.ExtensionAudioLevel, Value: []byte{9}},        // not negotiated for video
+				{Kind: packet.ExtensionMID, Value: []byte("theirs")},        // never forwarded
+				{Kind: packet.ExtensionColorSpace, Value: make([]byte, 17)}, // too long for one byte
 			}
 			s.Write(p)
 			s.Write(src.packet(base+5, 7000, "d")) // over the wrap, two missing

@@ -331,7 +331,7 @@ func newPacketSender(t testing.TB, profile srtp.ProtectionProfile) (next func())
 	s := v.Stream("video")
 	src := newTrack(90000)
 	p := src.key(base, 0, strings.Repeat("v", 1200))
-	p.Extensions = []packet.HeaderExtension{{packet.ExtensionOrientation, []byte{1}}}
+	p.Extensions = []packet.HeaderExtension{{Kind: packet.ExtensionOrientation, Value: []byte{1}}}
 	s.Bind(src, videoFormat, nil)
 	s.Write(p)
 	return func() { // reuse the packet, which no other viewer shares

@@ -1,7 +1,6 @@
 package negotiate_test
 
 import (
-	"errors"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -226,7 +225,7 @@ func answerOf(t *testing.T, table *session.Table, text string, viewer bool) (ans
 	t.Helper()
 	offer, err := negotiate.ParseOffer([]byte(text))
 	if err != nil {
-		return "", publicProblem(t, err)
+		return "", problem(t, err)
 	}
 	var s *session.Session
 	if viewer {
@@ -237,7 +236,7 @@ func answerOf(t *testing.T, table *session.Table, text string, viewer bool) (ans
 		s, err = table.OpenPublisher(offer, session.PublisherSetup{Closed: func(diagnosis.Cause) {}})
 	}
 	if err != nil {
-		return "", publicProblem(t, err)
+		return "", problem(t, err)
 	}
 	answer = string(s.Answer())
 	s.Close(diagnosis.CauseDeleted)
@@ -322,14 +321,4 @@ func newTable(t *testing.T, change func(*session.Config)) *session.Table {
 		}
 	})
 	return table
-}
-
-// publicProblem is like problem for an error from package session.
-func publicProblem(t *testing.T, err error) string {
-	t.Helper()
-	if e, ok := errors.AsType[*negotiate.OfferError](err); ok {
-		return problem(t, (*negotiate.OfferError)(e))
-	}
-	t.Fatalf("got error %v (%T), want a *negotiate.OfferError", err, err)
-	return ""
 }

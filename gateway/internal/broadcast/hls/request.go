@@ -121,7 +121,7 @@ func isName(s string) bool {
 	})
 }
 
-// isPlaylist reports whether a file name is that of a playlist.
+// IsPlaylist reports whether a file name is that of a playlist.
 func IsPlaylist(file string) bool { return strings.HasSuffix(file, ".m3u8") }
 
 // isPlaylist reports whether r asks for a playlist.

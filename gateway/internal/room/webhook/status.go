@@ -95,7 +95,7 @@ type Pong struct {
 	Failure  string
 }
 
-// ping sends an empty test event to every endpoint, without retries. An endpoint that
+// Ping sends an empty test event to every endpoint, without retries. An endpoint that
 // accepts it resumes delivery of its pending events immediately.
 func (o *Outbox) Ping(ctx context.Context) ([]Pong, error) {
 	body, err := marshalBody(events.Event{Time: events.Time(time.Now()), Type: ping, Data: json.RawMessage(`{}`)})
