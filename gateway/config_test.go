@@ -195,7 +195,7 @@ func TestParseFileRefuses(t *testing.T) {
 		{"file in file", "config: other.yaml\n", "test.yaml:1: config: cannot be set in the file"},
 		{"twice", "open: true\nopen: false\n", "test.yaml:2: "},
 		{"a list", "- http\n", "test.yaml:1: want lines"},
-		{"no YAML", "http: [\n", "test.yaml:1: "},
+		{"no YAML", "http: [a\nadmin: b\n", "while parsing a flow sequence from line 1"},
 		{"alias", "http: &a 127.0.0.1:0\nadmin: *a\n", "test.yaml:1: http: want a plain value"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

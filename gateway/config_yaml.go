@@ -125,8 +125,10 @@ func syntaxError(path string, err error) error {
 		return fmt.Errorf("%s: not YAML: %w", path, err)
 	case strings.Contains(e.ContextMsg, "alias") || strings.Contains(e.Message, "anchor"):
 		return fmt.Errorf("%s:%d: %w", path, e.Mark.Line, errNeedsQuotes)
+	case e.ContextMsg != "":
+		return fmt.Errorf("%s:%d: %s %s from line %d", path, e.Mark.Line, e.Message, e.ContextMsg, e.ContextMark.Line)
 	default:
-		return fmt.Errorf("%s:%d: %s", path, e.Mark.Line, strings.TrimSpace(e.Message+" "+e.ContextMsg))
+		return fmt.Errorf("%s:%d: %s", path, e.Mark.Line, e.Message)
 	}
 }
 

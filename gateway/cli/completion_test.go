@@ -20,7 +20,7 @@ func TestComplete(t *testing.T) {
 		"--simulcast=":                  "words --simulcast=true --simulcast=false",
 		"--no-s":                        "words --no-session-require-auth --no-simulcast",
 		"--aliases mediamtx,b":          "words mediamtx,broadcast-box",
-		"rooms update a --reset=wait,p": "words --reset=wait,password --reset=wait,public --reset=wait,program --reset=wait,program-audio --reset=wait,poster",
+		"rooms update a --reset=wait,p": "words --reset=wait,password --reset=wait,program --reset=wait,public --reset=wait,program-audio --reset=wait,poster",
 		"--http ":                       "words",
 		"--config ":                     "files",
 		"--tls-key=/e":                  "files",

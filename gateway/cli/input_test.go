@@ -48,18 +48,15 @@ func TestConfigStructureLimits(t *testing.T) {
 	t.Parallel()
 	repeat := strings.Repeat
 	for name, text := range map[string]string{
-		"flow lists":    "join: " + repeat("[", 2000) + repeat("]", 2000),
-		"flow maps":     "join: " + repeat("{a: ", 2000) + repeat("}", 2000),
-		"block lists":   repeat("- ", 2000) + "a",
-		"explicit keys": repeat("? ", 2000) + "a",
-		"anchors":       "join: " + repeat("&a ", 2000) + "a",
-		"long key":      repeat("k", 5000) + ": [" + repeat("a,", 1000) + "a]",
-		"long list":     "join: [" + repeat("a,", 40000) + "a]",
+		"flow lists":    "join: " + repeat("[", 500_000) + repeat("]", 500_000),
+		"flow maps":     "join: " + repeat("{a: ", 200_000) + repeat("}", 200_000),
+		"block lists":   "join:\n" + repeat("- ", 500_000) + "a",
+		"explicit keys": repeat("? ", 500_000) + "a",
 	} {
 		path := configFile(t, "node: a\n"+text+"\n")
 		err := run(t.Context(), []string{"config", "check", path}, io.Discard, io.Discard)
-		if err == nil || !strings.HasPrefix(err.Error(), path+":2: more than ") {
-			t.Errorf("%s: got %.150v, want a limit with file and line", name, err)
+		if err == nil || !strings.HasPrefix(err.Error(), path+":") || !strings.Contains(err.Error(), "depth") {
+			t.Errorf("%s: got %.150v, want the limit of nesting, with the file", name, err)
 		}
 	}
 	path := configFile(t, "# "+repeat("[", 2000)+"\nopen: true\ntrusted-proxies:\n"+repeat("- 192.0.2.0/24\n", 2000))

@@ -21,8 +21,8 @@ var (
 	// durationUnits has no month or year, whose lengths vary.
 	durationUnits = map[string]time.Duration{
 		"ms": time.Millisecond, "millisecond": time.Millisecond,
-		"s": time.Second, "second": time.Second,
-		"m": time.Minute, "minute": time.Minute,
+		"s": time.Second, "sec": time.Second, "second": time.Second,
+		"m": time.Minute, "min": time.Minute, "minute": time.Minute,
 		"h": time.Hour, "hour": time.Hour,
 		"d": 24 * time.Hour, "day": 24 * time.Hour,
 		"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"crypto/hmac"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -22,6 +23,7 @@ const fileKeyLife = 6 * time.Hour
 //
 // The key in a URL is the encrypted description of the token that obtained it, so
 // the URL is revoked with that token and can be shared without naming its owner.
+// The first release issued a plain MAC instead, which is still accepted.
 type FileKeys struct{ authority *Authority }
 
 // fileOwner is the encrypted content of a key.
@@ -78,10 +80,10 @@ func (f *FileKeys) Valid(ctx context.Context, query url.Values, recording, part 
 	if err != nil || time.Now().After(time.Unix(until, 0)) {
 		return false
 	}
-	owner := f.open(query, recording, part)
+	owner, genuine := f.open(query, recording, part)
 	switch {
 	case owner == nil:
-		return false
+		return genuine
 	case owner.Link != "":
 		return f.authority.holds(ctx, func() bool {
 			_, exists := f.authority.Links.get(recording, owner.Link)
@@ -94,30 +96,33 @@ func (f *FileKeys) Valid(ctx context.Context, query url.Values, recording, part 
 
 // IsTokenRevoked reports whether the token that obtained a query has lost its access to the part.
 func (f *FileKeys) IsTokenRevoked(query url.Values, recording, part string) bool {
-	owner := f.open(query, recording, part)
+	owner, _ := f.open(query, recording, part)
 	return owner != nil && owner.Link == "" && !f.mayRecord(owner)
 }
 
 // IsOfLink reports whether a query was signed for a recording's link.
 func (f *FileKeys) IsOfLink(query url.Values, recording, part string) bool {
-	owner := f.open(query, recording, part)
+	owner, _ := f.open(query, recording, part)
 	return owner != nil && owner.Link != ""
 }
 
-// open returns the owner of a query's key, or nil if that is not genuine.
-func (f *FileKeys) open(query url.Values, recording, part string) *fileOwner {
+// open checks the key of a query. A plain MAC is genuine, but has no owner.
+func (f *FileKeys) open(query url.Values, recording, part string) (_ *fileOwner, genuine bool) {
 	key, err := base64.RawURLEncoding.Strict().DecodeString(query.Get("key"))
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	file := recording + "/" + part + "/" + query.Get("until")
 	for _, k := range f.authority.keys.list() {
+		if hmac.Equal(key, mac(mac(k.Secret, plainFileLabel), file)) {
+			return nil, true
+		}
 		var owner fileOwner
 		if unseal(k.Secret, file, key, &owner) {
-			return &owner
+			return &owner, true
 		}
 	}
-	return nil
+	return nil, false
 }
 
 // mayRecord reports whether the token that a key describes still has the grant record.

@@ -27,11 +27,11 @@ const (
 const (
 	eventTicketLabel = "sluice: tickets for the events of a room"
 	redirectLabel    = "sluice: passes between nodes"
-
-	boundFileLabel = "sluice: revocable files of recordings"
-	fileNonceLabel = "sluice: nonces of revocable files"
-	waitingLabel   = "sluice: tickets for the waiting room"
-	playlistLabel  = "sluice: HLS playlists"
+	plainFileLabel   = "sluice: files of recordings"
+	boundFileLabel   = "sluice: revocable files of recordings"
+	fileNonceLabel   = "sluice: nonces of revocable files"
+	waitingLabel     = "sluice: tickets for the waiting room"
+	playlistLabel    = "sluice: HLS playlists"
 )
 
 // keyring holds the signing keys that all nodes share.

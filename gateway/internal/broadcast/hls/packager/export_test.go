@@ -103,10 +103,3 @@ func (s *Show) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 }
-
-// TargetDuration returns the target duration, which is final once a playlist exists.
-func (p *Packager) TargetDuration() time.Duration {
-	p.window.mu.RLock()
-	defer p.window.mu.RUnlock()
-	return p.window.target
-}

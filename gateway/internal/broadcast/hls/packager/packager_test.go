@@ -427,3 +427,10 @@ func TestHoldBackGrowsAtLowFrameRates(t *testing.T) {
 		})
 	}
 }
+
+// TargetDuration returns the target duration, which is final once a playlist exists.
+func (p *Packager) TargetDuration() time.Duration {
+	p.window.mu.RLock()
+	defer p.window.mu.RUnlock()
+	return p.window.target
+}
