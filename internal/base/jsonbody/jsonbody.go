@@ -36,8 +36,16 @@ func beginsWith(body []byte, delimiter byte) bool {
 	return len(body) > 0 && body[0] == delimiter
 }
 
-// Normalize returns a body as UTF-8 without a byte order mark, or an [*Error].
-func Normalize(body []byte) ([]byte, error) {
+// Normalize returns a body of valid JSON as UTF-8 without a byte order mark, or an [*Error].
+func Normalize(body []byte) (value jsontext.Value, err error) {
+	body, err = transcode(body)
+	if err == nil {
+		err = unmarshal(body, &value, false)
+	}
+	return value, err
+}
+
+func transcode(body []byte) ([]byte, error) {
 	decoded, err := text.Transcode(body)
 	if err != nil {
 		return nil, errorf("The body is binary, damaged or in an unsupported encoding. Send it as UTF-8.")
@@ -55,15 +63,19 @@ func DecodeKnown(body []byte, v any) error { return decode(body, v, false) }
 func decode(body []byte, v any, strict bool) error {
 	done := takeTurn(body)
 	defer done()
-	body, err := Normalize(body)
+	body, err := transcode(body)
 	if err != nil {
 		return err
 	}
 	if !beginsWith(body, '{') {
 		return errorf("The body is not a JSON object.")
 	}
+	return unmarshal(body, v, strict)
+}
+
+func unmarshal(body []byte, v any, strict bool) error {
 	// An invalid character would otherwise become U+FFFD, which corrupts passwords and identities.
-	err = json.Unmarshal(body, v, jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false),
+	err := json.Unmarshal(body, v, jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false),
 		jsontext.AllowInvalidUTF8(false), json.RejectUnknownMembers(strict))
 	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
 		return explain(semantic)

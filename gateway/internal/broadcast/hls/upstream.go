@@ -107,8 +107,8 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 	}
 	body := make([]byte, resp.ContentLength)
 	revision, err := strconv.ParseUint(resp.Header.Get(headerRevision), 10, 64)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s sent no revision", noderpc.ErrUnreachable, peer)
+	if err != nil { // a refusal has none
+		revision = r.revision
 	}
 	response := &Response{Body: body, Generation: resp.Header.Get(headerGeneration), revision: revision}
 	ended, release := s.cache.pin(r.room, response)

@@ -137,10 +137,10 @@ func TestJSONErrorsNameTheFix(t *testing.T) {
 		{"POST", "/v1/rooms", `{"pasword":"a"}`, "Did you mean `password`?"},
 		{"POST", "/v1/revocations", `{"tokenId":"a"}`, "Did you mean `token_id`?"},
 		{"POST", "/v1/rooms/demo/join", `{"indentity":"a"}`, "Did you mean `identity`?"},
-		{"POST", "/v1/rooms", `{"record":true}`, "The field `record` must be \"off\" or \"auto\"."},
+		{"POST", "/v1/rooms", `{"record":true}`, "The field `record` must be a string."},
 		{"POST", "/v1/rooms", `{"wait":"yes"}`, "The field `wait` must be true or false."},
 		{"POST", "/v1/rooms", `{"max_viewers":"3"}`, "The field `max_viewers` must be an integer."},
-		{"POST", "/v1/rooms", `{"members":[1]}`, "The field `members` must be an array of strings."},
+		{"POST", "/v1/rooms", `{"members":[1]}`, "The field `members[0]` must be a string."},
 		{"PATCH", "/v1/rooms/demo/publications/main", `{"muted":{"audio":1}}`, "The field `muted.audio` must be true or false."},
 		{"POST", "/v1/rooms/demo/invites", `{"expires":"tomorrow"}`, "The field `expires` must be an RFC 3339 time"},
 	} {

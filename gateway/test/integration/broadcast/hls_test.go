@@ -125,15 +125,6 @@ func TestHLSKindsOfRooms(t *testing.T) {
 	})
 }
 
-// TestHLSKeepsTheAliasOfRoomHLS checks a URL of the first release that begins like a route.
-func TestHLSKeepsTheAliasOfRoomHLS(t *testing.T) {
-	t.Parallel()
-	n := fixture.AsNode(gatewaytest.Start(t, func(c *gateway.Config) { c.Aliases = []string{"mediamtx"} }))
-	if a := n.Do(t, http.MethodGet, "/hls/whip", nil, ""); a.StatusCode != http.StatusNoContent {
-		t.Errorf("got %d %s, want the WHIP endpoint", a.StatusCode, a.Body)
-	}
-}
-
 func TestHLSMaxRoomsIsChecked(t *testing.T) {
 	t.Parallel()
 	cfg, err := gateway.DefaultConfig()

@@ -97,7 +97,7 @@ func TestRoomRefusals(t *testing.T) {
 		{"POST", "/v1/rooms", fixture.AsJSON, `{`, 400, "json-malformed", ""},
 		{"POST", "/v1/rooms", fixture.AsJSON, `[]`, 400, "json-malformed", "object"},
 		{"POST", "/v1/rooms", fixture.AsJSON, `null`, 400, "json-malformed", "object"},
-		{"POST", "/v1/rooms", fixture.AsJSON, `{} {}`, 400, "json-malformed", "follows"},
+		{"POST", "/v1/rooms", fixture.AsJSON, `{} {}`, 400, "json-malformed", "Not JSON at byte 4"},
 		{"POST", "/v1/rooms", fixture.AsJSON, `{"pasword":"x"}`, 400, "json-malformed", "Unknown field `pasword`."},
 		{"POST", "/v1/rooms", fixture.AsJSON, `{"` + strings.Repeat("x", 33) + `":"x"}`, 400, "json-malformed", "unknown field."},
 		{"POST", "/v1/rooms", fixture.AsJSON, `{"Xk2v9fQm7T":"x"}`, 400, "json-malformed", "unknown field."},

@@ -38,8 +38,8 @@ func TestRoomPreconditions(t *testing.T) {
 	if changed.StatusCode != http.StatusOK || changed.Header.Get("ETag") == first {
 		t.Errorf("got %d, ETag %q", changed.StatusCode, changed.Header.Get("ETag"))
 	}
-	for _, method := range []string{"PATCH", "DELETE"} {
-		a := n.Do(t, method, "/v1/rooms/demo", with("If-Match", first), `{"wait":false}`)
+	for method, body := range map[string]string{"PATCH": `{"wait":false}`, "DELETE": ""} {
+		a := n.Do(t, method, "/v1/rooms/demo", with("If-Match", first), body)
 		if p := fixture.ProblemName(t, a); a.StatusCode != http.StatusPreconditionFailed || p != "room-changed" {
 			t.Errorf("%s with an old ETag: got %d %s, want 412 room-changed", method, a.StatusCode, p)
 		}
