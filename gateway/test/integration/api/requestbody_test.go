@@ -81,8 +81,8 @@ func TestEveryJSONRouteDecodesAlike(t *testing.T) {
 		want("form fields", formType, "name=demo", 415, "application/json")
 		want("XML type", "application/xml", route.body, 415, "application/json")
 		insert := func(text string) string { return route.body[:2] + text + route.body[2:] }
-		want("Windows-1252", jsonType, insert("\xfc"), 400, "not valid UTF-8 at byte offset 2")
-		want("Windows-1252 as a form", formType, insert("\xfc"), 400, "not valid UTF-8 at byte offset 2")
+		want("Windows-1252", jsonType, insert("\xfc"), 400, "invalid UTF-8 or an unpaired UTF-16 surrogate at byte offset 2")
+		want("Windows-1252 as a form", formType, insert("\xfc"), 400, "invalid UTF-8 or an unpaired UTF-16 surrogate at byte offset 2")
 		want("high surrogate", jsonType, insert(`\ud83d`), 400, "surrogate at byte offset 2")
 		want("low surrogate", jsonType, insert(`\uDE00`), 400, "surrogate at byte offset 2")
 	}
@@ -106,7 +106,7 @@ func TestWebSocketCommandErrors(t *testing.T) {
 	}
 	defer func() { _ = conn.CloseNow() }() // the node may have closed it
 	for command, want := range map[string]string{
-		"{\"type\":\"message\",\"text\":\"gr\xfcn\"}": "not valid UTF-8",
+		"{\"type\":\"message\",\"text\":\"gr\xfcn\"}": "invalid UTF-8",
 		`{"type":"message","text":"\ud83d"}`:          "surrogate",
 		`{"type":"message","txt":"a"}`:                "Did you mean `text`?",
 	} {
