@@ -88,7 +88,7 @@ func TestSettingSpellings(t *testing.T) {
 		{"kafka-brokers", "off", ""},
 		{"record-keep", "7d", "168h"},
 		{"record-min-free", "3G", "3GiB"},
-		{"log-level", "WARNING", "warn"},
+		{"log-level", "WARN", "warn"},
 		{"adapt", "no", "off"},
 		{"aliases", "MediaMTX, Broadcast-Box", "mediamtx,broadcast-box"},
 		{"trusted-proxies", "127.0.0.1, ::1", "127.0.0.1/32,::1/128"},

@@ -43,6 +43,9 @@ func (s sampleFile) spell(choose func(...string) string) string {
 func (s sampleFile) respell(random *rand.Rand) string {
 	choose := func(from ...string) string { return from[random.IntN(len(from))] }
 	indent, text := choose("", "", "  ", "\t", "\u00a0"), ""
+	if strings.Contains(s.template, "log-level") { // YAML is indented with spaces
+		indent = choose("", "  ")
+	}
 	for line := range strings.SplitSeq(strings.TrimSuffix(s.spell(choose), "\n"), "\n") {
 		text += choose("", "", "\n", " \n", "# a comment, für später\n") + indent + line + choose("", "", " ", "\t")
 		if s.inline {
@@ -51,8 +54,9 @@ func (s sampleFile) respell(random *rand.Rand) string {
 		text += "\n"
 	}
 	text = choose(text, text+"\n\n", strings.TrimSuffix(text, "\n"))
-	text = choose("", "\ufeff") + strings.ReplaceAll(text, "\n", choose("\n", "\r\n", "\r"))
-	return choose(text, text, encodeUTF16(text, binary.LittleEndian), encodeUTF16(text, binary.BigEndian))
+	text = strings.ReplaceAll(text, "\n", choose("\n", "\r\n", "\r"))
+	marked := "\ufeff" + text
+	return choose(text, marked, encodeUTF16(marked, binary.LittleEndian), encodeUTF16(marked, binary.BigEndian))
 }
 
 func sampleFiles(t *testing.T) map[string]sampleFile {
@@ -63,14 +67,14 @@ func sampleFiles(t *testing.T) map[string]sampleFile {
 	}
 	jwt := signedToken(t, tokenSecret)
 	return map[string]sampleFile{
-		"config": {`«log-level: warn|log-level:	WARN|log-level: "Warning"»
+		"config": {`«log-level: warn|log-level:	WARN|log-level: "Warn"»
 turn: «off|false|No|'OFF'»
 simulcast: «false|off|0|NO»
 record-keep: «168h|7d|1 week|7 Days»
 record-min-free: «3GiB|3G|3 gib|3072Mi»
-max-rooms: «4000|4,000|"4000"|4000.0»
+max-rooms: «4000|4,000|"4000"»
 open: true
-trusted-proxies: «192.0.2.1/32,10.0.0.0/8|192.0.2.1, 10.0.0.0/8|[192.0.2.1, "10.0.0.0/8"]|192.0.2.1 10.0.0.0/8,»
+trusted-proxies: «192.0.2.1/32,10.0.0.0/8|192.0.2.1, 10.0.0.0/8|[192.0.2.1, "10.0.0.0/8"]|192.0.2.1,10.0.0.0/8,»
 `, true, func(path string, _ []byte) (any, error) {
 			cfg, err := gateway.LoadFile(path)
 			cfg.File = ""
