@@ -138,7 +138,7 @@ func newFakeGateway(t *testing.T, more ...func(*http.ServeMux)) *fakeGateway {
 	// Viewers may not read the room's events, so the player has no chat.
 	routes.HandleFunc("GET /v1/rooms/{room}/{resource}", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
 	routes.HandleFunc("GET /v1/streams", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"items":[]}`)) })
-	routes.HandleFunc("GET /v1/rooms/{room}/info", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{}`)) })
+	routes.HandleFunc("GET /v1/rooms/{room}/info", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"dvr":false}`)) })
 	routes.HandleFunc("GET /v1/me", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"grants":[]}`)) })
 	for _, add := range more {
 		add(routes)

@@ -118,7 +118,7 @@ func (r *fakeRoom) join(w http.ResponseWriter, req *http.Request) {
 	w.WriteHeader(http.StatusCreated)
 	_ = json.NewEncoder(w).Encode(map[string]any{ // the browser may have disconnected
 		"token": fmt.Sprintf("token-%d", len(r.joins)), "expires": time.Now().Add(r.life).UTC().Format(time.RFC3339Nano), "identity": seen.Identity,
-		"whip": r.url + "/whip/garden/" + seen.Identity, "whep": []any{}, "events": r.url + "/v1/rooms/garden/events", "ice_servers": []any{},
+		"grants": []string{"publish", "subscribe"}, "whip": r.url + "/whip/garden/" + seen.Identity, "whep": []any{}, "events": r.url + "/v1/rooms/garden/events", "ice_servers": []any{},
 	})
 }
 

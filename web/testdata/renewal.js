@@ -47,7 +47,7 @@ async function join(respond) {
     if (!String(url).endsWith('/join')) return respond(new URL(String(url)), new Headers(init?.headers).get('Authorization')?.slice('Bearer '.length) ?? '', String(init?.body)) ?? never();
     await gateway.joinsWaitFor;
     // A WebSocket cannot carry this token, so events use fetch.
-    return Response.json({ token: `token/${++issued}`, whip: '/whip/hall/me', events: '/v1/rooms/hall/events' }, { status: 201 });
+    return Response.json({ token: `token/${++issued}`, grants: ['publish', 'subscribe'], whip: '/whip/hall/me', events: '/v1/rooms/hall/events' }, { status: 201 });
   };
   const membership = new Membership({ base, room: 'hall', identity: 'me' });
   await membership.join();
