@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,6 +52,9 @@ func readConfigFile(path string) (configFile, error) {
 	return parseFile(path, data)
 }
 
+// lineStart matches all of a line before its value. Pasted text has no-break spaces and tabs there, which YAML rejects.
+var lineStart = regexp.MustCompile(`(?m)^[ \t\x{a0}-]*([\w-]+:\x{a0}+)?`)
+
 // maxFileErrors limits the faulty keys that are explained, which is slow.
 const maxFileErrors = 100
 
@@ -62,6 +66,7 @@ func parseFile(path string, data []byte) (configFile, error) {
 	if at, ok := errors.AsType[*text.LineError](err); ok {
 		return file, fmt.Errorf("%s:%d: %w", path, at.Line, at.Err)
 	}
+	content = lineStart.ReplaceAllStringFunc(content, strings.NewReplacer("\u00a0", " ", "\t", " ").Replace)
 	var docs []yaml.Node
 	if err := yaml.Load([]byte(strings.ToValidUTF8(content, "\ufffd")), &docs, yaml.WithAllDocuments()); err != nil {
 		return file, syntaxError(path, err)

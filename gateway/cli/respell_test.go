@@ -43,9 +43,6 @@ func (s sampleFile) spell(choose func(...string) string) string {
 func (s sampleFile) respell(random *rand.Rand) string {
 	choose := func(from ...string) string { return from[random.IntN(len(from))] }
 	indent, text := choose("", "", "  ", "\t", "\u00a0"), ""
-	if strings.Contains(s.template, "log-level") { // YAML is indented with spaces
-		indent = choose("", "  ")
-	}
 	for line := range strings.SplitSeq(strings.TrimSuffix(s.spell(choose), "\n"), "\n") {
 		text += choose("", "", "\n", " \n", "# a comment, für später\n") + indent + line + choose("", "", " ", "\t")
 		if s.inline {
