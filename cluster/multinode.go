@@ -85,6 +85,9 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			return err
 		}
 	}
+	if len(outdated(n.Members(), oldestPeerVersion)) > 0 {
+		n.discovery.greetAll(ctx, map[string]bool{}) // finds those that still run, before raft can reach this node
+	}
 	if servers := n.view.servers(); len(servers) == 1 && string(servers[0].ID) == n.voter {
 		if err := n.triggerElection(); err != nil {
 			return err
