@@ -128,11 +128,9 @@ func TestRoomSettings(t *testing.T) {
 	want := roomView{
 		Name: "studio", Wait: true, Public: true, Conflict: "replace", MaxPublications: 3, MaxViewers: 1000, History: -1, MemberProof: "token",
 		Guests: []auth.Grant{auth.Subscribe}, Record: "auto", Program: new("cam"), Members: []string{"Ann B;x", "bob"}, Protected: true,
-		Transcode: "auto", HLS: true, RTSP: true, Latency: "smooth", Backup: new("spare"), ProgramAudio: new("mic"),
+		Transcode: "auto", HLS: true, RTSP: true, Latency: "smooth", Backup: new("spare"), ProgramAudio: new("mic"), Direct: "auto", WaitingRoom: true,
 		ReconnectWindow: 30, Health: new("offline"), Created: got.Created, URLs: got.URLs, Warnings: got.Warnings,
 	}
-	want.Direct = "auto"
-	want.WaitingRoom = true
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("create: got %+v, want %+v", got, want)
 	}
