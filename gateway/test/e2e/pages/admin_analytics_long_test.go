@@ -231,7 +231,7 @@ func TestE2EAnalyticsControls(t *testing.T) {
 	p.WaitText("#analytics-message", "No sessions of team2 are on record.")
 	p.screenshotWhole("analytics-empty")
 	p.Visit("?view=analytics&room=other")
-	p.WaitText("#ask-title", "This token cannot list analytics.")
+	p.WaitText("#ask-title", "This token does not administer the room “other”.")
 	p.set("#token", "owner-key")
 	p.Click("#token-form button")
 	p.waitFigure("Viewer sessions", "1")
