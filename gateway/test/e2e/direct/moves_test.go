@@ -194,9 +194,10 @@ const (
 	muteBoth  = `{"muted":{"audio":true,"video":true}}`
 )
 
-// hearsAnn holds in a page that plays Ann's audio from a direct connection.
-const hearsAnn = `[...document.querySelectorAll('video')].some((v) => !v.muted && v.srcObject === window.sluice.call.receiver.sourceOf('ann') &&
-	v.srcObject?.getAudioTracks().some((track) => track.enabled))`
+// hearsAnn holds in a page that plays Ann's audio from a direct connection. It compares tracks, because
+// a tile that had no frame yet plays a copy of the stream.
+const hearsAnn = `[...document.querySelectorAll('video')].some((v) => !v.muted &&
+	v.srcObject?.getAudioTracks().some((track) => track.enabled && window.sluice.call.receiver.sourceOf('ann')?.getTracks().includes(track)))`
 
 // atEvent returns a function that waits until an event of the room has made a condition true. It
 // returns the value that an expression had when the page had handled that event.
