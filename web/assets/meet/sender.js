@@ -140,7 +140,7 @@ export class Sender {
   #onPublishing({ source: which, state, notice, error, retryMs }) {
     const full = error?.problem === 'room-full';
     const { call, room } = this.#meeting;
-    if (call && state === 'connected' && which === 'camera') this.#soleTab.hold(room, call.participants[0].identity);
+    if (call && state === 'connected' && which === 'camera') this.#soleTab.hold(room, call.identity);
     if (state === 'retrying') this.#undelivered.add(which);
     else if (state !== 'connecting') this.#undelivered.delete(which);
     if (state === 'connected' && this.#undelivered.size > 0) this.#showUndelivered();
