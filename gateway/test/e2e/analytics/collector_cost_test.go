@@ -21,7 +21,7 @@ import (
 
 // analyticsFrames matches the functions whose time, with that of their callees, is the cost
 // of analytics: all its packages, bbolt, and the session table's work for them.
-const analyticsFrames = `sluice/internal/analytics|go\.etcd\.io/bbolt|session\.\(\*Session\)\.(emitTransport|usage)`
+const analyticsFrames = `gateway/internal/analytics|go\.etcd\.io/bbolt|session\.\(\*Session\)\.(emitTransport|usage)`
 
 // TestE2EAnalyticsCost profiles a node with 200 viewers, of which five leave and five join
 // every second. The profile is longer than a minute, so it measures every session.
