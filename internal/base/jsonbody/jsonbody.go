@@ -36,13 +36,14 @@ func beginsWith(body []byte, delimiter byte) bool {
 	return len(body) > 0 && body[0] == delimiter
 }
 
-// Normalize returns a body of valid JSON as UTF-8 without a byte order mark, or an [*Error].
-func Normalize(body []byte) (value jsontext.Value, err error) {
-	body, err = transcode(body)
-	if err == nil {
-		err = unmarshal(body, &value, false)
+// Normalize returns a body as UTF-8 without a byte order mark. It returns an [*Error] for an
+// invalid character, and leaves errors of syntax to the caller.
+func Normalize(body []byte) ([]byte, error) {
+	body, err := transcode(body)
+	if err == nil && jsonv1.Valid(body) {
+		err = unmarshal(body, new(jsontext.Value), false)
 	}
-	return value, err
+	return body, err
 }
 
 func transcode(body []byte) ([]byte, error) {

@@ -55,7 +55,7 @@ func ReadNoOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 
 // ReadJSON reads a request body that is JSON or empty, and returns it as UTF-8. It
 // returns ErrMediaType, ErrTooLarge, ErrTimeout, or an *OfferError if the body is
-// truncated or malformed.
+// truncated or badly encoded.
 func ReadJSON(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := readBody(w, r, ProblemJSON)
 	if err != nil || len(body) == 0 {
