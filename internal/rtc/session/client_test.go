@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -153,4 +154,34 @@ func TestClientGathersAfterTheAnswer(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestClientReturnsResponseError(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/empty-answer" {
+			w.Header().Set("Location", "/session")
+			w.WriteHeader(http.StatusCreated)
+			return
+		}
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer server.Close()
+	check := func(call string, err error) {
+		t.Helper()
+		if e, ok := errors.AsType[*whipclient.ResponseError](err); !ok || e.Status != http.StatusForbidden {
+			t.Errorf("%s: got %v (%T), want a *ResponseError with status 403", call, err, err)
+		}
+	}
+	client := &whipclient.Client{URL: server.URL, Trickle: true}
+	_, err := client.Open(t.Context(), receiver(t, webrtc.Configuration{}))
+	check("Open", err)
+	check("Stay", client.Stay(t.Context(), whipclient.Staying{
+		Connect: func() (*webrtc.PeerConnection, error) { return receiver(t, webrtc.Configuration{}), nil },
+		Told:    func(step whipclient.StayStep) { check("Told", step.Err) },
+	}))
+
+	// The error of the DELETE that follows an unusable answer is wrapped.
+	client.URL += "/empty-answer"
+	_, err = client.Open(t.Context(), receiver(t, webrtc.Configuration{}))
+	check("Open with a failed DELETE", err)
 }
