@@ -3056,6 +3056,15 @@ components:
         status: { type: integer, minimum: 400, maximum: 599 }
         detail: { type: string, description: "What went wrong in this request, or else the remedy for the `type`." }
         request_id: { type: string, description: The same as the response's `X-Request-Id` header. }
+        advice:
+          description: What to tell a viewer, a publisher or a participant. Only some types have it.
+          type: object
+          required: [title, detail]
+          properties:
+            title: { type: string }
+            detail: { type: string }
+            next: { type: string, description: What the user can do. Omitted where waiting helps. }
+            ask_token: { type: boolean, description: Another token or a password may help. }
         publications: { type: array, items: { type: string }, description: "Only in `not-live`: the live publications, if none is the program feed. Omitted for anonymous viewers of a public room." }
     roomGrants: { type: array, minItems: 1, items: { type: string, enum: [publish, subscribe] } }
     streamKey:

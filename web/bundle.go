@@ -99,7 +99,11 @@ func buildBundle(page string) bundle {
 // loadEmbedded makes esbuild read the embedded modules.
 func loadEmbedded(build api.PluginBuild) {
 	build.OnResolve(api.OnResolveOptions{Filter: `^\.`}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
-		return api.OnResolveResult{Path: path.Join(path.Dir(args.Importer), args.Path), Namespace: "embedded"}, nil
+		name := path.Join(path.Dir(args.Importer), args.Path)
+		if name == "client/player/hlsparts.js" {
+			name = "shared/lazyhls.js"
+		}
+		return api.OnResolveResult{Path: name, Namespace: "embedded"}, nil
 	})
 	build.OnLoad(api.OnLoadOptions{Filter: `.`, Namespace: "embedded"}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		source, err := assets.ReadFile("assets/" + args.Path)

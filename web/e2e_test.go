@@ -33,8 +33,8 @@ func TestPlayShowsRejections(t *testing.T) {
 		title      string
 		button     bool
 	}{
-		{"full", "/play/garden", refusal{status: http.StatusServiceUnavailable, header: map[string]string{"Retry-After": "20"}}, "There is no capacity at the moment.", true},
-		{"no such room", "/play/garden", refusal{status: http.StatusNotFound}, "There is no such room.", false},
+		{"a proxy", "/play/garden", refusal{status: http.StatusServiceUnavailable, header: map[string]string{"Retry-After": "20"}}, "The gateway responded with status 503.", true},
+		{"no such room", "/play/garden", refusal{status: http.StatusNotFound, body: map[string]string{"type": "/problems/room-not-found"}}, "There is no such room.", false},
 		{
 			"codec", "/play/garden",
 			refusal{status: http.StatusUnprocessableEntity, body: map[string]string{"type": "/problems/sdp-no-common-codec", "detail": "The room has H264."}},
@@ -51,7 +51,7 @@ func TestPlayShowsRejections(t *testing.T) {
 			if shown := eval[bool](p, "!document.querySelector('#again').hidden"); shown != tt.button {
 				t.Errorf("retry button shown: got %v, want %v", shown, tt.button)
 			}
-			if body, ok := tt.refusal.body.(map[string]string); ok {
+			if body := tt.refusal.body; body["detail"] != "" {
 				if detail := eval[string](p, "document.querySelector('#notice-detail').textContent"); detail != body["detail"] {
 					t.Errorf("detail is %q, want the gateway's own %q", detail, body["detail"])
 				}

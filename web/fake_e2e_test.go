@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,7 +51,7 @@ type fakeGateway struct {
 type refusal struct {
 	status int
 	header map[string]string
-	body   any
+	body   map[string]string
 }
 
 type fakeSession struct {
@@ -324,7 +325,12 @@ func (f *fakeGateway) guard(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func problem(w http.ResponseWriter, status int, body any) {
+// problem responds with a problem document, to which it adds the advice for its type, as the gateway does.
+func problem(w http.ResponseWriter, status int, fields map[string]string) {
+	body := map[string]any{"advice": web.AdviceFor(path.Base(fields["type"]), fields["detail"])}
+	for name, value := range fields {
+		body[name] = value
+	}
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(body) // the browser may have disconnected

@@ -45,9 +45,9 @@ func TestMeetShowsJoinRejections(t *testing.T) {
 		prompt  bool
 	}{
 		{"locked", refusal{status: 403, body: map[string]string{"type": "/problems/room-locked"}}, "The room is locked.", false},
-		{"too many attempts", refusal{status: 429}, "Too many attempts.", false},
+		{"too many attempts", refusal{status: 429, body: map[string]string{"type": "/problems/too-many-passwords"}}, "Too many wrong passwords.", false},
 		{"password", refusal{status: 403, body: map[string]string{"type": "/problems/join-refused"}}, "This room needs an invite or a password.", true},
-		{"full", refusal{status: 503}, "There is no capacity at the moment.", false},
+		{"full", refusal{status: 503, body: map[string]string{"type": "/problems/room-full"}}, "The room is full.", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r.set(func() { r.refusal = &tt.refusal })

@@ -159,8 +159,8 @@ async function problem(m) {
   equal('a proxy\'s page is not shown', [html.title, html.detail], ['', '']);
   const { noticeForPublisher } = await import('../assets/client/publisher/notices.js');
   equal('a publisher\'s own details', ['room-encrypted', 'publication-busy', 'sdp-no-common-codec']
-    .map((name) => noticeForPublisher(new m.Problem({ status: 400, name, detail: 'D' })).detail),
-  ['This page cannot encrypt, so it has sent nothing.', 'This room has a live publication of the same name.', 'D']);
+    .map((name) => noticeForPublisher(new m.Problem({ status: 400, name, detail: 'D', advice: { title: 'T', detail: 'A' } })).detail),
+  ['This page cannot encrypt, so it has sent nothing.', 'A', 'A']);
   for (const status of [0, 400, 401, 403, 404, 405, 409, 422, 429, 500, 503]) {
     for (const [role, noticeFor] of Object.entries({ viewer: m.noticeFor, publisher: noticeForPublisher })) {
       const notice = noticeFor(new m.Problem({ status }));
@@ -528,7 +528,7 @@ function callNotices(m, { Problem }) {
   equal('password prompt', [join(403, 'join-refused', false), join(403, 'join-refused', true), join(401, '', false)],
     [[m.NOTICES.password.title, true], [m.NOTICES.wrong.title, true], [m.NOTICES.password.title, true]]);
   equal('no password prompt', [join(403, 'room-locked', false), join(429, '', false), join(0, '', false)],
-    [[m.NOTICES.locked.title, false], ['Too many attempts.', false], ['The gateway does not respond.', false]]);
+    [[m.NOTICES.locked.title, false], ['The gateway responded with status 429.', false], ['The gateway does not respond.', false]]);
   for (const status of [0, 400, 401, 403, 404, 409, 422, 429, 500, 503]) {
     const notice = m.noticeForJoin(new Problem({ status }), false);
     equal(`notice for a join with ${status}`, Boolean(notice.title && notice.next), true);

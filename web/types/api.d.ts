@@ -2,6 +2,14 @@
 import type { PhoneCall, SharedRecording } from './sluice.js';
 import type { Layer } from '../assets/client/layers.js';
 
+/** What a problem means for a viewer, a publisher or a participant. */
+export interface Advice {
+  title: string;
+  detail: string;
+  next?: string;
+  ask_token?: boolean;
+}
+
 export interface List<T> {
   items?: T[];
   next?: string | null;

@@ -22,6 +22,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
 	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/web"
 	"github.com/sluicemedia/sluice/whep"
 )
 
@@ -141,6 +142,8 @@ type Document struct {
 	Status    int    `json:"status"`
 	Detail    string `json:"detail"`
 	RequestID string `json:"request_id,omitempty"`
+	// Advice is what a page tells its user.
+	Advice *web.Advice `json:"advice,omitempty"`
 	// Publications lists the live publications of a room that has no program.
 	Publications []string `json:"publications,omitempty"`
 }
@@ -150,6 +153,7 @@ type Document struct {
 func DocumentOf(err error) Document {
 	t, detail := ProblemOf(err)
 	doc := Document{Type: "/problems/" + t.Name, Title: t.Title, Status: t.Status, Detail: cmp.Or(detail, t.Remedy)}
+	doc.Advice = web.AdviceFor(t.Name, doc.Detail)
 	if e, ok := errors.AsType[*problem.Error](err); ok {
 		doc.Publications = e.Publications
 	}

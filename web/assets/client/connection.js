@@ -9,6 +9,7 @@ import { createPeerConnection } from './peerconnection.js';
 import { KICKED, Problem, isTransient, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
 import { mediaAddresses } from './sdp.js';
 import { openSession } from './session.js';
+import { childOf, sleep } from './signals.js';
 import { currentToken } from './token.js';
 import { watch } from './watch.js';
 
@@ -41,14 +42,14 @@ const SERVER_CLOSE_DELAY_MS = 300; // after the gateway closes a session; jitter
  * @property {string} state as shown on the page
  * @property {{at: number, ms: number, lost: boolean, missed: number}[]} moves seamless session changes: the time, the
  *     duration since the reconnect event or the loss, whether the old session was lost, and the number of skipped frames
- * @property {{at: number, rtp: number, presented: number}[]} frames the last 2000 presented frames, with the publisher's RTP
- *     timestamp if the browser reports it
+ * @property {(frame: VideoFrameCallbackMetadata, rtpOffset: number) => void} [onFrame] is told of each presented frame, and
+ *     of the offset of its timestamp from the publisher's
  * @property {{at: number, state: string, detail: string}[]} history newest last, 200 at most
  */
 
 /** @returns {Diagnostics} */
 export function newDiagnostics() {
-  return { attempts: 0, t0: 0, answerMs: null, connectedMs: null, firstFrameMs: null, presentedFrames: 0, state: 'idle', history: [], moves: [], frames: [] };
+  return { attempts: 0, t0: 0, answerMs: null, connectedMs: null, firstFrameMs: null, presentedFrames: 0, state: 'idle', history: [], moves: [] };
 }
 
 /**
@@ -225,7 +226,7 @@ export class Connection extends EventTarget {
 
   /** @param {AbortSignal} signal */
   async #run(signal) {
-    const lost = new Backoff({ firstMs: 500, maxMs: 15000 });
+    const lost = new Backoff();
     const idle = new Backoff({ firstMs: 1000, maxMs: 4000, factor: 1.5 });
     let takeovers = 0; // consecutive short sessions that the gateway ended
     while (!signal.aborted) {
@@ -303,10 +304,8 @@ export class Connection extends EventTarget {
     }
     /** @type {import('./session.js').Session | null} */
     let session = null;
-    const done = new AbortController();
-    const stop = () => done.abort();
+    const done = childOf(signal);
     const close = () => {
-      signal.removeEventListener('abort', stop);
       done.abort();
       session?.close();
       pc.close();
@@ -321,8 +320,6 @@ export class Connection extends EventTarget {
         this.#session = session;
         facts.answerMs = elapsed();
       }
-      signal.addEventListener('abort', stop);
-      if (signal.aborted) stop();
       if (!signal.aborted) {
         await pc.setLocalDescription({ type: 'offer', sdp });
         this.onAnswer(pc, session);
@@ -422,7 +419,7 @@ export class Connection extends EventTarget {
     let timeout = SILENCE_MS;
     let lastPacketAt = performance.now();
     while (!signal.aborted) {
-      await new Promise((resolve) => { setTimeout(resolve, SILENCE_MS / 2); });
+      await sleep(SILENCE_MS / 2);
       if (signal.aborted || document.hidden || !this.expectsMedia) continue;
       const now = await countPackets(leg.pc, 'inbound-rtp');
       if (now !== packets) {
@@ -450,16 +447,14 @@ export class Connection extends EventTarget {
     let stopped = false;
     leg.lost.then((cause) => { stopped = cause === 'stopped'; });
     while (!signal.aborted && !stopped && !(gone() && performance.now() - start > REPLACE_LOST_MS)) {
-      const limit = new AbortController();
+      const limit = childOf(signal);
       const stop = () => limit.abort();
-      signal.addEventListener('abort', stop);
-      let timer = 0;
       /** @type {Leg | null} */
       let next = null;
       this.replacing = true;
       try {
         next = await this.#open(url, signal, false); // not subject to TAKEOVER_TIMEOUT_MS: the request has its own timeout
-        timer = window.setTimeout(stop, TAKEOVER_TIMEOUT_MS);
+        setTimeout(stop, TAKEOVER_TIMEOUT_MS);
         this.#next = next;
         next.lost.then(stop);
         await this.takeOver(leg, next, { gone, signal: limit.signal });
@@ -474,8 +469,7 @@ export class Connection extends EventTarget {
       } finally {
         this.#next = null;
         this.replacing = false;
-        clearTimeout(timer);
-        signal.removeEventListener('abort', stop);
+        stop();
       }
       url = this.#options.url;
       await this.#sleep(backoff.next(), signal);
@@ -558,20 +552,12 @@ export class Connection extends EventTarget {
   }
 
   /** @param {number} ms @param {AbortSignal} signal */
-  #sleep(ms, signal) {
-    return new Promise((resolve) => {
-      const done = () => {
-        clearTimeout(timer);
-        signal.removeEventListener('abort', done);
-        window.removeEventListener('online', done);
-        this.#wake = () => {};
-        resolve(undefined);
-      };
-      const timer = setTimeout(done, ms);
-      signal.addEventListener('abort', done);
-      window.addEventListener('online', done);
-      this.#wake = done;
-    });
+  async #sleep(ms, signal) {
+    const wait = childOf(signal);
+    this.#wake = () => wait.abort();
+    window.addEventListener('online', this.#wake, { signal: wait.signal });
+    await sleep(ms, wait.signal);
+    wait.abort();
   }
 }
 
@@ -609,7 +595,7 @@ function withoutTransports(server) {
  */
 async function isReceiving(pc) {
   const before = await countPackets(pc, 'transport');
-  await new Promise((resolve) => { setTimeout(resolve, SILENCE_MS); });
+  await sleep(SILENCE_MS);
   return await countPackets(pc, 'transport') !== before;
 }
 

@@ -3,7 +3,6 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { REFUSALS } from './refusals.js';
 
 /** Problem is an error response from the gateway, or a failure to get any response (status 0). */
 export class Problem extends Error {
@@ -13,18 +12,20 @@ export class Problem extends Error {
    * @param {string} [fields.name] last part of the problem type, such as "not-live"
    * @param {string} [fields.title]
    * @param {string} [fields.detail]
+   * @param {API.Advice} [fields.advice] the gateway's explanation for the user
    * @param {number} [fields.retryAfterMs] 0 without Retry-After
    * @param {string[]} [fields.publications] the live publications of a room without a program
    * @param {boolean} [fields.anonymous] see isAnonymous
    * @param {boolean} [fields.offersHLS] see offersHLS
    */
-  constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0, publications = [], anonymous = false, offersHLS = false }) {
+  constructor({ status, name = '', title = '', detail = '', advice, retryAfterMs = 0, publications = [], anonymous = false, offersHLS = false }) {
     super(title || detail || `HTTP status ${status}`);
     this.name = 'SluiceError';
     this.status = status;
     this.problem = name;
     this.title = title;
     this.detail = detail;
+    this.advice = advice;
     this.retryAfterMs = retryAfterMs;
     this.publications = publications;
     this.anonymous = anonymous;
@@ -33,12 +34,21 @@ export class Problem extends Error {
 }
 
 /** Returns the error of a page that cannot encrypt, for an encrypted room. Its status makes it final. */
-export const encryptedRoom = () => new Problem({ status: 400, name: 'room-encrypted' });
+export const encryptedRoom = () => new Problem({
+  status: 400,
+  name: 'room-encrypted',
+  advice: { title: 'This room is end-to-end encrypted.', detail: 'Only the participants of its call can see and hear it.', next: 'Ask a participant for the link to the call, which has the key.' },
+});
+
+/** Throws the error of a request whose response has not arrived in full. @returns {never} */
+export function unanswered() {
+  throw new Problem({ status: 0 });
+}
 
 /** Returns a caught value as a Problem; other errors count as no response. @param {unknown} error */
 export const asProblem = (error) => (error instanceof Problem ? error : new Problem({ status: 0 }));
 
-/** Reports whether the same request may succeed later. @param {Problem} problem */
+/** Reports whether the same request may succeed later. @param {{status: number}} problem */
 export const isTransient = ({ status }) => [0, 408, 429].includes(status) || status >= 500;
 
 /**
@@ -78,6 +88,7 @@ export async function problemOf(response) {
       name: text(document.type).split('/').pop() ?? '',
       title: text(document.title),
       detail: text(document.detail),
+      advice: document.advice,
       publications: Array.isArray(document.publications) ? document.publications.map(text) : [],
     });
   } catch {
@@ -93,18 +104,11 @@ export async function problemOf(response) {
  * @property {boolean} [askToken] show a token field with it
  */
 
-/** @param {string} type @param {string} [gatewayDetail] @param {string} [retry] the advice where waiting helps @returns {Notice} */
-function refusal(type, gatewayDetail = '', retry = '') {
-  const [title, detail, next = retry] = REFUSALS[type];
-  return { title, detail: detail ?? gatewayDetail, next };
-}
-
-export const OFFLINE = refusal('not-live');
+/** @type {Notice} */
+export const OFFLINE = { title: 'This stream is offline.', detail: 'Playback starts automatically when it goes live.', next: '' };
 
 /** For a stream without sound that sends no new picture. It may be healthy, so players keep the picture visible. @type {Notice} */
 export const STILL = { title: 'The picture is not changing.', detail: 'The publisher has stopped, or shows a still screen.', next: '' };
-
-export const BAD_INVITE = refusal('join-refused');
 
 /** For the refusal that follows a kick, which revokes the session's token. @type {Notice} */
 export const KICKED = {
@@ -114,9 +118,6 @@ export const KICKED = {
   askToken: true,
 };
 
-/** The refusals that another token or a password may overcome, besides those with the status 401. */
-const CREDENTIAL_TYPES = ['join-refused', 'identity-reserved', 'room-not-found'];
-
 /**
  * @param {Problem} problem
  * @param {'watch' | 'publish' | 'join'} [verb] what the user tried to do
@@ -124,18 +125,11 @@ const CREDENTIAL_TYPES = ['join-refused', 'identity-reserved', 'room-not-found']
  * @returns {Notice}
  */
 export function noticeFor(problem, verb = 'watch', retry = 'This page retries automatically.') {
-  const { problem: type, status, detail } = problem;
-  if (type === 'sdp-no-common-codec' && verb === 'watch') {
-    const notice = noticeForCodec(detail);
-    return { ...notice, detail: notice.detail || detail };
-  }
-  if (type === 'token-unavailable') return { title: 'This page could not get a token.', detail, next: retry }; // from the client itself
+  const { problem: type, detail, advice } = problem;
+  const lacksDecoder = type === 'sdp-no-common-codec' && verb === 'watch';
   if (type === 'not-live') return OFFLINE;
-  if (Object.hasOwn(REFUSALS, type)) {
-    const asksToken = (status === 401 && type !== 'ticket-refused') || CREDENTIAL_TYPES.includes(type);
-    return { ...refusal(type, detail, retry), ...(asksToken && { askToken: true }) };
-  }
-  const notice = byStatus(problem, verb, retry);
+  if (advice && !lacksDecoder) return { next: retry, ...advice, askToken: advice.ask_token };
+  const notice = lacksDecoder ? noticeForCodec(detail) : byStatus(problem, verb, retry);
   // The gateway's detail is written for developers and operators, so it is only a fallback.
   return { ...notice, detail: notice.detail || detail };
 }
@@ -190,28 +184,8 @@ function byStatus({ status, title }, verb, retry) {
       askToken: true,
     };
   }
-  if (status === 404) {
-    return {
-      title: 'There is no such room.',
-      detail: 'The room does not exist, or you do not have access to it.',
-      next: 'Check the address. If you were given a token, enter it.',
-      askToken: true,
-    };
-  }
-  if (status === 409) return { title: title || 'The room cannot accept this now.', detail: '', next: 'Try again in a moment.' };
-  if (status === 422) return { title: title || 'The gateway refused the offer.', detail: '', next: 'Try another browser.' };
-  if (status === 429) return { title: 'Too many attempts.', detail: '', next: retry };
-  if (status === 503) {
-    return {
-      title: 'There is no capacity at the moment.',
-      detail: 'The room is full, or the gateway is full or shutting down.',
-      next: retry,
-    };
-  }
-  if (status >= 500) {
-    return { title: title || 'The gateway has a problem.', detail: `It responded with status ${status}.`, next: retry };
-  }
-  return { title: title || 'The gateway refused.', detail: `It responded with status ${status}.`, next: 'Reload the page to try again.' };
+  const next = isTransient({ status }) ? retry : 'Reload the page to try again.';
+  return { title: title || `The gateway responded with status ${status}.`, detail: '', next };
 }
 
 /**

@@ -3,8 +3,9 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { Problem, encryptedRoom, isAnonymous, offersHLS, problemOf } from './problem.js';
-import { fetchWithToken } from './token.js';
+/** @import { Problem } from './problem.js' */
+import { encryptedRoom, isAnonymous, offersHLS, problemOf, unanswered } from './problem.js';
+import { send } from './request.js';
 
 const POST_TIMEOUT_MS = 15000;
 const PATCH_TIMEOUT_MS = 5000;
@@ -62,7 +63,7 @@ export class Session {
       body: fragment,
     });
     if (response.status !== 200) throw await problemOf(response);
-    return response.text().catch(() => { throw new Problem({ status: 0 }); });
+    return response.text().catch(unanswered);
   }
 
   /**
@@ -127,8 +128,7 @@ export class Session {
   close() {
     if (this.#closed) return;
     this.#closed = true;
-    fetchWithToken(this.url, this.#token, { method: 'DELETE', keepalive: true, referrerPolicy: 'no-referrer' })
-      .catch(() => {});
+    send(this.url, this.#token, POST_TIMEOUT_MS, { method: 'DELETE', keepalive: true }).catch(() => {});
   }
 }
 
@@ -167,7 +167,7 @@ export async function openSession(url, offer, { token, signal, encrypting = fals
     session.answer = await response.text();
   } catch { // the network failed or changed while the body was being read
     session.close();
-    throw new Problem({ status: 0 });
+    unanswered();
   }
   /** @param {string[]} rels */
   const linked = (...rels) => {
@@ -195,28 +195,6 @@ export function resolveSessionURL(given, endpoint) {
   const prefix = /^(.*?)\/wh[ie]p\//.exec(own.pathname)?.[1];
   if (url.origin === own.origin || own.origin !== window.location.origin || !path || prefix === undefined) return url.href;
   return own.origin + prefix + path + url.search;
-}
-
-/**
- * @param {string} url
- * @param {string} token
- * @param {number} timeoutMs
- * @param {Parameters<typeof fetchWithToken>[2]} [init]
- */
-async function send(url, token, timeoutMs, { signal, ...init } = {}) {
-  const timer = new AbortController();
-  const stop = () => timer.abort();
-  const timeout = setTimeout(stop, timeoutMs);
-  signal?.addEventListener('abort', stop);
-  try {
-    if (signal?.aborted) stop();
-    return await fetchWithToken(url, token, { ...init, signal: timer.signal, cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
-  } catch {
-    throw new Problem({ status: 0 });
-  } finally {
-    clearTimeout(timeout);
-    signal?.removeEventListener('abort', stop);
-  }
 }
 
 /** The link relations of the event stream, for viewers and for publishers. */

@@ -4,6 +4,7 @@
  * @module
  */
 import { StreamParser, isMultiplexed } from './roomevents.js';
+import { childOf, sleep } from './signals.js';
 
 const RETRY_MS = 1000;
 const REJECTED_RETRY_MS = 5000;
@@ -91,13 +92,11 @@ export async function listen(url, { signal, onMove, onEvent, onBroken }) {
   while (url && !signal.aborted) {
     const shared = !isMultiplexed() || new URL(url).origin !== window.origin; // another origin's protocol is unknown
     if (shared) await takeTurn();
-    const turn = new AbortController();
+    const turn = childOf(signal);
     const stop = () => turn.abort();
     /** @param {number} ms */
     const yieldAfter = (ms) => (shared ? setInterval(() => { if (queue.length > 0) stop(); }, ms) : 0);
     let timer = yieldAfter(TURN_MS);
-    signal.addEventListener('abort', stop);
-    if (signal.aborted) stop();
     let status = 0;
     let channel = null;
     let displaced = false;
@@ -130,17 +129,19 @@ export async function listen(url, { signal, onMove, onEvent, onBroken }) {
       // The stream broke, or its turn ended.
     } finally {
       clearInterval(timer);
-      signal.removeEventListener('abort', stop);
       channel?.close();
       if (displaced) setTimeout(endTurn, TURN_MS); // the other pages have their turn
       else if (shared) endTurn();
     }
     if (signal.aborted) return;
     id ||= '0'; // without an ID, the gateway would skip what it wrote to the request that just ended
-    if (!turn.signal.aborted) onBroken();
+    const isBroken = !turn.signal.aborted;
+    stop();
+    if (isBroken) onBroken();
     // Keep retrying after a 4xx: the node that responded may be cut off from the one that holds the session.
     const refused = status >= 400 && status < 500;
-    await new Promise((resolve) => { setTimeout(resolve, turn.signal.aborted ? 0 : refused ? REJECTED_RETRY_MS : RETRY_MS); });
+    const retryMs = refused ? REJECTED_RETRY_MS : RETRY_MS;
+    await sleep(isBroken ? retryMs : 0);
   }
 }
 

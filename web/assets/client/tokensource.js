@@ -103,7 +103,9 @@ export async function ask(source) {
     if (typeof token !== 'string') throw new TypeError(`got ${typeof token}, want a string`);
     return token;
   } catch (error) {
-    throw error instanceof Problem ? error : new Problem({ status: 0, name: 'token-unavailable', detail: `The token function failed: ${error}` });
+    const detail = `The token function failed: ${error}`;
+    const advice = { title: 'This page could not get a token.', detail };
+    throw error instanceof Problem ? error : new Problem({ status: 0, name: 'token-unavailable', detail, advice });
   } finally {
     clearTimeout(timer);
   }

@@ -25,10 +25,10 @@ const RESTART_MS = 8000; // from the restart to the new connection
  * @param {() => void} options.onUp called on every connect and reconnect
  * @param {() => void} options.onInterrupted called when connectivity is interrupted
  * @param {() => boolean} options.relay enables TURN for the next restart; returns false if there are no servers
- * @param {() => void} [options.onChange] called when any of the three states changes
+ * @param {() => void} options.onChange called when any of the three states changes
  * @returns {Promise<Cause>} resolves when the connection is permanently lost
  */
-export function watch(pc, session, { signal, onUp, relay, onInterrupted, onChange = () => {} }) {
+export function watch(pc, session, { signal, onUp, relay, onInterrupted, onChange }) {
   return new Promise((resolve) => {
     const dtls = [...pc.getReceivers(), ...pc.getSenders()].map((end) => end.transport).find((t) => t) ?? null;
     const listeners = new AbortController();

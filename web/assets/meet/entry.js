@@ -6,7 +6,7 @@ import { NOUN, noticeForJoin, noticeForWaiting } from './notices.js';
 import { setStatus } from './status.js';
 import { TabValue } from '../shared/credentials.js';
 import { Room, identityFor, identityOf } from '../client/room/index.js';
-import { BAD_INVITE, Problem, asProblem } from '../client/problem.js';
+import { Problem, asProblem } from '../client/problem.js';
 import { $, $button, $input, NAME, setText, show, writeNotice } from '../shared/ui.js';
 
 /** Entry joins the room with what the user entered, and shows refusals. */
@@ -103,7 +103,7 @@ export class Entry {
     const problem = error instanceof Problem ? error : new Problem({ status: 400, title: 'Joining failed.', detail: error instanceof Error ? error.message : '' });
     let notice = noticeForJoin(problem, password !== '', credentials.invite !== '', credentials.token !== '');
     if (problem.problem === 'join-refused') {
-      if (this.#hadBadInvite && !password) notice = { ...notice, title: BAD_INVITE.title, detail: BAD_INVITE.detail };
+      if (this.#hadBadInvite && !password) notice = { ...notice, ...problem.advice, next: notice.next };
       this.#hadBadInvite ||= credentials.invite !== '';
       credentials.forgetInvite(); // the next attempt may use a password
     }

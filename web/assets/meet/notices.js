@@ -2,7 +2,7 @@
  * The notices that the call page shows when joining or sending fails.
  * @module
  */
-import { BAD_INVITE, noticeFor } from '../client/problem.js';
+import { noticeFor } from '../client/problem.js';
 
 /** What the page calls its room: /call places calls, and /meet holds meetings. */
 export const NOUN = globalThis.document?.body.classList.contains('dialing') ? 'call' : 'meeting';
@@ -48,7 +48,7 @@ export function noticeForWaiting({ problem, status }) {
  */
 export function noticeForJoin(problem, sentPassword, sentInvite = false, sentToken = false) {
   if (problem.problem === 'identity-reserved') return { ...NOTICES.reserved, askPassword: false };
-  if (problem.problem === 'join-refused' && sentInvite) return { ...BAD_INVITE, askPassword: false };
+  if (problem.problem === 'join-refused' && sentInvite) return { ...noticeFor(problem), askToken: false, askPassword: false };
   if (problem.problem === 'room-locked') return { ...NOTICES.locked, askPassword: false };
   const lacksAccess = [401, 403].includes(problem.status) && ['join-refused', 'unauthorized', ''].includes(problem.problem);
   if (lacksAccess && sentToken && !sentPassword) return { ...NOTICES.token, askPassword: true };

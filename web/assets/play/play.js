@@ -27,6 +27,7 @@ import { LATENCIES } from '../client/player/latency.js';
 import { persist } from '../client/request.js';
 import { PublicationChoice } from './choice.js';
 import { Controls } from './controls.js';
+import { logFrames } from './framelog.js';
 import { serveParent } from './remote.js';
 import { ResumingPlayer } from './resumingplayer.js';
 import { PlayerStats, hlsFigures } from './stats.js';
@@ -68,6 +69,7 @@ const player = new (embedded ? Player : ResumingPlayer)({
   ...range,
 });
 const { diagnostics } = player;
+logFrames(diagnostics.facts);
 let connected = false;
 let privateRetry = 0;
 let hasTimeline = false; // its controls are loaded only for a room with a stored past

@@ -2,7 +2,7 @@
  * The player of /play. Times are milliseconds since 1970.
  * @module
  */
-import { loadedHLS } from '../client/player/hlsparts.js';
+import { engineFor } from '../client/player/hlsparts.js';
 import { Player } from '../client/player/index.js';
 import { hlsFigures } from './stats.js';
 
@@ -33,7 +33,7 @@ export class ResumingPlayer extends Player {
   pause() {
     if (!this.behind && !this.autoplayBlocked && ['playing', 'audio-only'].includes(this.state)) {
       this.#pause = { position: this.position, at: Date.now() };
-      if (this.spans.length > 0) loadedHLS().engineFor({ codecs: [] }, this.#video).then(({ engine }) => { this.#canRewind = engine !== null; });
+      if (this.spans.length > 0) engineFor({ codecs: [] }, this.#video).then(({ engine }) => { this.#canRewind = engine !== null; });
     }
     super.pause();
   }

@@ -12,7 +12,11 @@ import { Membership } from '../client/room/membership.js';
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]*$/;
 
 /** Only /meet lets a guest wait for a moderator. */
-const notAdmitted = () => new Problem({ status: 403, name: 'not-admitted' });
+const notAdmitted = () => new Problem({
+  status: 403,
+  name: 'not-admitted',
+  advice: { title: 'This room has a waiting room.', detail: 'A moderator admits each person.', next: 'Ask the host for the link to the meeting, and join there.' },
+});
 
 /** Returns a random identity for a guest who gives no name. */
 const guestIdentity = () => `guest-${crypto.getRandomValues(new Uint32Array(1))[0]}`;

@@ -3,11 +3,16 @@
  * @module
  */
 import { Problem, isTransient } from '../client/problem.js';
-import { REFUSALS } from '../client/refusals.js';
+
+/**
+ * A title, the cause and what to do. A cause of null is replaced by the gateway's own detail, which names specifics.
+ * Where waiting helps, the last part is left out.
+ * @typedef {[string, string | null, string?]} Refusal
+ */
 
 const GONE = 'Somebody may have deleted it.';
 
-/** The problem types that only actions get, or that mean something else for them. @type {typeof REFUSALS} */
+/** The problem types that only actions get, or that mean something else for them. @type {Record<string, Refusal>} */
 const ACTION_REFUSALS = {
   unauthorized: ['This needs a token.', '', 'Sign in, or open the link that you were given again.'],
   'insufficient-scope': ['Your token does not allow this.', null],
@@ -88,9 +93,10 @@ export function noticeForAction(error) {
   if (!(error instanceof Problem)) return { title: 'The action failed.', detail: error instanceof Error ? error.message : '', next: '' };
   const retry = error.status > 0 && isTransient(error) ? 'Try again in a moment.' : '';
   const silent = error.status === 0 ? 'The gateway does not respond.' : `The gateway responded with status ${error.status}.`;
-  /** @type {import('../client/refusals.js').Refusal} a proxy's, or one that the page has made */
-  const untyped = [error.title || (error.detail ? '' : silent), null];
-  const [title, detail, next = retry] = ACTION_REFUSALS[error.problem] ?? REFUSALS[error.problem] ?? untyped;
+  const { advice } = error;
+  /** @type {Refusal} without advice, it is a proxy's, or one that the page has made */
+  const given = advice ? [advice.title, advice.detail, advice.next] : [error.title || (error.detail ? '' : silent), null];
+  const [title, detail, next = retry] = ACTION_REFUSALS[error.problem] ?? given;
   return { title, detail: detail ?? error.detail, next };
 }
 

@@ -9,6 +9,7 @@ import (
 
 	problems "github.com/sluicemedia/sluice/gateway/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/web"
 )
 
 // neverShown lists the problem types that no page shows to its user.
@@ -26,27 +27,30 @@ var neverShown = []string{
 func TestEveryProblemTypeHasItsOwnText(t *testing.T) {
 	entry := regexp.MustCompile(`(?m)^  '?([a-z0-9-]+)'?: \['([^']+)'`)
 	explained := map[string]bool{}
-	files, err := filepath.Glob(filepath.Join(testenv.ModuleDir(t), "web/assets/*/refusals.js"))
+	explain := func(byTitle map[string]string, name, title string) {
+		if other := byTitle[title]; other != "" {
+			t.Errorf("%s and %s have the same title", other, name)
+		}
+		byTitle[title] = name
+		explained[name] = true
+	}
+	content, err := os.ReadFile(filepath.Join(testenv.ModuleDir(t), "web/assets/shared/refusals.js"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range files {
-		content, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		byTitle := map[string]string{}
-		for _, match := range entry.FindAllStringSubmatch(string(content), -1) {
-			if other := byTitle[match[2]]; other != "" {
-				t.Errorf("%s: %s and %s have the same title", name, other, match[1])
-			}
-			byTitle[match[2]] = match[1]
-			explained[match[1]] = true
+	actions := map[string]string{}
+	for _, match := range entry.FindAllStringSubmatch(string(content), -1) {
+		explain(actions, match[1], match[2])
+	}
+	advised := map[string]string{}
+	for _, kind := range problems.Types() {
+		if advice := web.AdviceFor(kind.Name, ""); advice != nil {
+			explain(advised, kind.Name, advice.Title)
 		}
 	}
 	for _, kind := range problems.Types() {
 		if isListed := slices.Contains(neverShown, kind.Name); explained[kind.Name] == isListed {
-			t.Errorf("%s must be either in a refusals.js or in neverShown", kind.Name)
+			t.Errorf("%s must either have a text, in advice.go or refusals.js, or be in neverShown", kind.Name)
 		}
 		delete(explained, kind.Name)
 	}

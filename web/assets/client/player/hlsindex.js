@@ -5,8 +5,8 @@
 /** @import { Loaded } from './hlslibrary.js' */
 import { loadLibrary } from './hlslibrary.js';
 import { indexURL } from '../options.js';
-import { Problem, isAnonymous, problemOf } from '../problem.js';
-import { fetchWithToken } from '../token.js';
+import { isAnonymous } from '../problem.js';
+import { request } from '../request.js';
 
 const TIMEOUT_MS = 25000; // the first request for a room waits until there is something to play
 
@@ -30,23 +30,12 @@ export function parseIndex(text) {
 /**
  * @param {string} url @param {string} token '' for none @param {AbortSignal} signal
  * @returns {Promise<{text: string, anonymous: boolean}>}
- * @throws {Problem}
+ * @throws {import('../problem.js').Problem}
  */
 export async function get(url, token, signal) {
-  const request = new AbortController(); // AbortSignal.any is too new for the browsers that need HLS
-  const abort = () => request.abort();
-  const timer = setTimeout(abort, TIMEOUT_MS);
-  signal.addEventListener('abort', abort);
-  try {
-    const response = await fetchWithToken(url, token, { signal: request.signal, credentials: 'omit' });
-    if (!response.ok) throw await problemOf(response);
-    return { text: await response.text(), anonymous: isAnonymous(response) };
-  } catch (error) {
-    throw error instanceof Problem ? error : new Problem({ status: 0 });
-  } finally {
-    clearTimeout(timer);
-    signal.removeEventListener('abort', abort);
-  }
+  // Playlists may come from a CDN, so they are requested as the player of HLS requests them.
+  const response = await request(url, token, { signal, timeoutMs: TIMEOUT_MS, cache: 'default', referrerPolicy: '' });
+  return { text: await response.text(), anonymous: isAnonymous(response) };
 }
 
 /** @param {string} url @param {string} token @param {AbortSignal} signal @returns {Promise<Index>} */

@@ -178,7 +178,7 @@ export class HLSPlayer extends EventTarget {
 
   /** @param {AbortSignal} signal */
   async #run(signal) {
-    const lost = new Backoff({ firstMs: 500, maxMs: 15000 });
+    const lost = new Backoff();
     const idle = new Backoff({ firstMs: 1000, maxMs: 4000, factor: 1.5 });
     while (!signal.aborted) {
       this.#setState('connecting');

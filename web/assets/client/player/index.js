@@ -8,10 +8,10 @@ import { checkName, checkTime, serverURL } from '../options.js';
 import { OFFLINE, noticeForLostAudio } from '../problem.js';
 import { TokenSource } from '../tokensource.js';
 import { Captions } from './captions.js';
-import { loadHLS } from './hlsparts.js';
 import { InfoReader } from './info.js';
 import { LATENCIES } from './latency.js';
 import { Monitor } from './monitor.js';
+import { loadHLS } from './hlsparts.js';
 import { Playback } from './playback.js';
 import { Timeline } from './timeline.js';
 

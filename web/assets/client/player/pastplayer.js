@@ -4,6 +4,7 @@
  */
 /** @import Hls from 'hls.js' */
 /** @import { Segment } from './hlssegments.js' */
+import { sleep } from '../signals.js';
 import { HLSPlayer } from './hlsplayer.js';
 import { fetchSegments } from './hlssegments.js';
 import { Problem } from '../problem.js';
@@ -138,7 +139,7 @@ export class PastPlayer extends HLSPlayer {
     const next = this.#target + MIN_RANGE_MS;
     const continues = () => timeline.spans.some(({ from, to }) => from < this.#target && next < to);
     while (continues() && timeline.storedUntil <= next) {
-      await new Promise((resolve) => { setTimeout(resolve, GROWTH_POLL_MS); });
+      await sleep(GROWTH_POLL_MS);
       signal.throwIfAborted();
       await timeline.read(signal);
     }

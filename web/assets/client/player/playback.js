@@ -3,14 +3,13 @@
  * @module
  */
 /** @import { Change } from '../connection.js' */
-/** @import { HLSPlayer, PastPlayer, Recovery } from './hlsplayers.js' */
 import { note } from '../connection.js';
-import { loadHLS, loadedHLS } from './hlsparts.js';
 import { PictureHold } from './picturehold.js';
 import { FORMAT_CAUSES, NO_VIDEO_CAUSES, OFFLINE, UNPLAYABLE, asProblem } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
 import { endpoint, indexURL } from '../options.js';
 import { Player } from './whep.js';
+import { HLSPlayer, PastPlayer, Recovery, engineFor, fetchIndex, loadHLS } from './hlsparts.js';
 
 const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN
 const RECHECK_MS = 30000; // how long to remember that HLS is no alternative
@@ -89,7 +88,6 @@ export class Playback extends EventTarget {
     this.#follow(this.#webrtc);
     this.addEventListener('frame', () => this.picture.release());
     this.#createParts = () => {
-      const { HLSPlayer, PastPlayer, Recovery } = loadedHLS();
       const options = { base, room, token, video, fit, facts: this.facts };
       const hls = new HLSPlayer(options);
       const past = new PastPlayer(options, timeline, this.picture);
@@ -318,7 +316,7 @@ export class Playback extends EventTarget {
 
   /** @param {AbortSignal} signal @param {boolean} noWebRTC HLS should also wait for the stream, retry and ask for a token */
   async #isHLSUsable(signal, noWebRTC) {
-    const { engineFor, fetchIndex } = await loadHLS();
+    await loadHLS();
     let index = { codecs: /** @type {string[]} */ ([]) };
     try {
       index = await fetchIndex(this.#indexURL, await this.#token(), signal);

@@ -6,6 +6,7 @@
 /** @import { Player } from './whep.js' */
 import { Backoff } from '../backoff.js';
 import { NO_VIDEO_CAUSES } from '../problem.js';
+import { sleep } from '../signals.js';
 import { takeOver } from './takeover.js';
 
 const FIRST_WAIT_MS = 4000;
@@ -49,9 +50,9 @@ export class Recovery {
     if (performance.now() - this.#stoppedAt > MAX_WAIT_MS) this.#backoff.reset();
     try {
       while (!signal.aborted) {
-        await sleep(this.#backoff.next(minWaitMs), signal);
-        await sleep(Math.random() * audience() * PER_VIEWER_MS, signal);
-        while (document.hidden || hls.state === 'waiting') await sleep(POLL_MS, signal);
+        await pause(this.#backoff.next(minWaitMs), signal);
+        await pause(Math.random() * audience() * PER_VIEWER_MS, signal);
+        while (document.hidden || hls.state === 'waiting') await pause(POLL_MS, signal);
         await this.#try(signal);
       }
     } catch (error) {
@@ -114,7 +115,7 @@ async function playsSteadily(player, soundOnly, signal) {
   let before = 0;
   let steady = 0;
   for (let polls = 0; steady < STEADY_POLLS; polls++) {
-    await sleep(POLL_MS, signal);
+    await pause(POLL_MS, signal);
     if (polls === MAX_POLLS || player.state === 'stopped') return false;
     const report = await player.pc?.getStats().catch(() => null);
     const inbound = [...report?.values() ?? []].find(({ type, kind }) => type === 'inbound-rtp' && kind === (soundOnly ? 'audio' : 'video'));
@@ -126,16 +127,8 @@ async function playsSteadily(player, soundOnly, signal) {
   return player.state === 'connected' && !player.layers.paused && !NO_VIDEO_CAUSES.includes(player.cause);
 }
 
-/** @param {number} ms @param {AbortSignal} signal @returns {Promise<void>} rejects if the signal aborts */
-function sleep(ms, signal) {
-  return new Promise((resolve, reject) => {
-    const done = () => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', done);
-      if (signal.aborted) reject(signal.reason);
-      else resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener('abort', done);
-  });
+/** Sleeps, and throws if the signal aborts. @param {number} ms @param {AbortSignal} signal */
+async function pause(ms, signal) {
+  await sleep(ms, signal);
+  if (signal.aborted) throw signal.reason;
 }

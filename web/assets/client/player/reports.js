@@ -4,7 +4,7 @@
  */
 /** @import { Reading } from './meter.js' */
 import { PlayMeter } from './meter.js';
-import { fetchWithToken } from '../token.js';
+import { send } from '../request.js';
 
 const SAMPLE_MS = 1000;
 const FINE_SAMPLE_MS = 250; // if the browser does not count freezes
@@ -122,10 +122,7 @@ export class Reporter {
     };
     try {
       // Without a Content-Type or a token, a request to another origin needs no preflight.
-      const response = await fetchWithToken(url(), token(), {
-        method: 'POST', body: JSON.stringify(report), keepalive: true,
-        signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
-      });
+      const response = await send(url(), token(), TIMEOUT_MS, { method: 'POST', body: JSON.stringify(report), keepalive: true });
       if (response.status === 404) this.#stop(); // the session has ended
       const { interval_ms: interval } = await response.json();
       if (!response.ok) this.#interval = QUIET_MS;

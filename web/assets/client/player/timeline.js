@@ -3,7 +3,7 @@
  * @module
  */
 /** @import * as API from '../../../types/api.js' */
-import { Problem, asProblem } from '../problem.js';
+import { asProblem, unanswered } from '../problem.js';
 import { request } from '../request.js';
 
 const INTERVAL_MS = 15000;
@@ -124,9 +124,9 @@ export class Timeline extends EventTarget {
 
   /** @param {string} path below the room's URL @param {AbortSignal} signal */
   async #get(path, signal) {
-    const response = await request(`${this.#base}v1/rooms/${this.#room}/${path}`, this.#token(), { timeoutMs: TIMEOUT_MS });
+    const response = await request(`${this.#base}v1/rooms/${this.#room}/${path}`, this.#token(), { timeoutMs: TIMEOUT_MS, signal });
     const result = await response.json();
-    if (signal.aborted) throw new Problem({ status: 0 });
+    if (signal.aborted) unanswered();
     return result;
   }
 

@@ -264,12 +264,7 @@ export class Player extends Connection {
   #record(frame) {
     if (!this.#counting) return;
     this.displayDelay.add(frame);
-    const { rtpTimestamp, presentedFrames } = frame;
-    const { frames } = this.facts;
-    const rtp = rtpTimestamp === undefined ? -1 : (rtpTimestamp - this.#rtpOffset) >>> 0; // modulo 2^32
-    if (rtp >= 0 && rtp === frames.at(-1)?.rtp) return; // already recorded from the other element
-    frames.push({ at: Math.round(performance.now()), rtp, presented: presentedFrames });
-    if (frames.length > 2000) frames.shift();
+    this.facts.onFrame?.(frame, this.#rtpOffset);
   }
 
   #requestFrame() {
