@@ -38,7 +38,8 @@ type Decrypter struct {
 	rtp                     RTPCipher
 	rtcp                    RTCPCipher
 	rtpStreams, rtcpStreams []streamState
-	encrypted               []byte // a copy of a new stream's packet, for a second attempt
+	encrypted               []byte // a copy of a stream's first packet, for further attempts
+	isResumed               bool
 }
 
 // streamState is the state of one SSRC.
@@ -66,20 +67,16 @@ func (d *Decrypter) DecryptRTP(packet []byte, h *rtp.Header, headerLen int) ([]b
 	if h.Extension && (h.ExtensionProfile == rtp.CryptexProfileOneByte || h.ExtensionProfile == rtp.CryptexProfileTwoByte) {
 		return nil, errCryptex // RFC 9335
 	}
-	w, index := findWindow(d.rtpStreams, h.SSRC), uint64(h.SequenceNumber)
-	if w != nil {
-		index = estimateIndex(w.highest, h.SequenceNumber)
-		if index > maxRTPIndex || !w.allows(index, rtpWindow) {
-			return nil, errReplayed
-		}
+	w := findWindow(d.rtpStreams, h.SSRC)
+	index, attempts := d.guessIndex(w, h.SequenceNumber)
+	if index > maxRTPIndex || w != nil && !w.allows(index, rtpWindow) {
+		return nil, errReplayed
 	}
-	// A stream's first sequence number is random, so all packets before its first rollover may have been lost.
-	mayHaveRolledOver := w == nil && index < sequenceCycle/2
-	if mayHaveRolledOver {
+	if attempts > 1 {
 		d.encrypted = append(d.encrypted[:0], packet...)
 	}
 	n, ok := d.rtp.decrypt(packet, headerLen, h.SSRC, index)
-	if !ok && mayHaveRolledOver {
+	for ; !ok && attempts > 1; attempts-- {
 		index += sequenceCycle
 		copy(packet, d.encrypted)
 		n, ok = d.rtp.decrypt(packet, headerLen, h.SSRC, index)

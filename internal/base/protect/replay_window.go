@@ -8,6 +8,7 @@ const windowBits = 1024
 type replayWindow struct {
 	highest uint64
 	seen    [windowBits / 64]uint64 // a ring of bits, by index modulo windowBits
+	isStale bool                    // highest is from another process, and may be far behind
 }
 
 // allows reports whether index is new and less than size behind the highest. size must not
@@ -19,6 +20,7 @@ func (w *replayWindow) allows(index, size uint64) bool {
 
 // add records an index that the window allows.
 func (w *replayWindow) add(index uint64) {
+	w.isStale = false
 	if index >= w.highest+windowBits {
 		*w = replayWindow{highest: index}
 	}
