@@ -14,6 +14,7 @@ require (
 	github.com/chromedp/cdproto v0.162.11
 	github.com/chromedp/chromedp v0.25.3
 	github.com/coder/websocket v1.8.17
+	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/datarhei/gosrt v0.19.0
 	github.com/evanw/esbuild v0.28.2
 	github.com/getkin/kin-openapi v0.154.0

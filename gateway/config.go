@@ -202,7 +202,7 @@ type Config struct {
 	// OpenAPI is the document served at /openapi.yaml. If it is nil, none is served.
 	OpenAPI []byte `kong:"-"`
 
-	// Env is for the tests of this module. Leave it nil.
+	// Env is for the command and the tests of this module. Leave it nil.
 	Env *env.Env `kong:"-"`
 }
 

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/systemd"
 )
 
 // serve runs a node until ctx is done. On a reload, it parses args again.
@@ -27,10 +29,15 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 		return err
 	}
 	cfg.OpenAPI = openAPI
+	sockets := systemd.Inherit(log)
+	if sockets != nil {
+		cfg.Env = &env.Env{Sockets: sockets}
+	}
 	g, err := gateway.New(cfg, log) //nolint:contextcheck // the released signature has no context
 	if err != nil {
 		return cfg.Explain(err)
 	}
+	sockets.Settle(g.ClusterAddress() == "") // in a cluster, a closed port sends clients to the other nodes
 	g.ReloadOn(func() (gateway.Config, error) {
 		cmd, _, err := parse(args, io.Discard)
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/systemd"
 	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
@@ -19,9 +20,11 @@ type Network interface {
 	ListenUDP(at netip.AddrPort) (udp.Socket, error)
 }
 
-// Env is the environment of a node that runs inside a test. A nil *Env is that of a node
-// with a process of its own, on the operating system's network.
+// Env is the environment of a node that runs inside a test or under a service manager. A nil *Env
+// is that of any other node with a process of its own, on the operating system's network.
 type Env struct {
+	// Sockets is set under a service manager. The other fields are for tests.
+	Sockets *systemd.Sockets
 	// Network is nil for the operating system's network.
 	Network Network
 	// Inspect, if not nil, receives the node's main components before it runs.
@@ -52,7 +55,10 @@ func (e *Env) CPUTime() time.Duration {
 
 // SharesProcess reports whether the process does other work too, so that its CPU time
 // says nothing about the node's load.
-func (e *Env) SharesProcess() bool { return e != nil }
+func (e *Env) SharesProcess() bool { return e != nil && e.Sockets == nil }
+
+// IsSupervised reports whether a service manager may hold the sockets.
+func (e *Env) IsSupervised() bool { return e != nil && e.Sockets != nil }
 
 // IsSimulated reports whether the network has been replaced.
 func (e *Env) IsSimulated() bool { return e != nil && e.Network != nil }
@@ -62,15 +68,23 @@ func (e *Env) ListenTCP(address string) (net.Listener, error) {
 	if e.IsSimulated() {
 		return e.Network.Listen(context.Background(), "tcp", address) //nolint:forbidigo // as in net.Listen
 	}
+	if e.IsSupervised() {
+		return e.Sockets.ListenTCP(address)
+	}
 	return net.Listen("tcp", address)
 }
 
 // ListenUDP opens a socket. That of the operating system is a *net.UDPConn.
-func (e *Env) ListenUDP(network string, at netip.AddrPort) (udp.Socket, error) {
+func (e *Env) ListenUDP(network string, at netip.AddrPort) (_ udp.Socket, err error) {
 	if e.IsSimulated() {
 		return e.Network.ListenUDP(at)
 	}
-	c, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
+	var c *net.UDPConn
+	if e.IsSupervised() {
+		c, err = e.Sockets.ListenUDP(network, at)
+	} else {
+		c, err = net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
+	}
 	if err != nil {
 		return nil, err
 	}
