@@ -45,12 +45,13 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	if err != nil {
 		return err
 	}
-	s, err := e.admitAndOpen(r.Context(), body, session.PublisherSetup{
-		ID:     e.Sessions.NewID(),
-		Labels: labels,
-		Remote: session.RemoteAddr(r),
-		Near:   reach.Of(r).Near,
-	}, r.UserAgent())
+	s, err := e.admitAndOpen(r.Context(), session.PublisherSetup{
+		ID:      e.Sessions.NewID(),
+		Labels:  labels,
+		Request: session.Request{Offer: body, Agent: r.UserAgent()},
+		Remote:  session.RemoteAddr(r),
+		Near:    reach.Of(r).Near,
+	})
 	if err != nil {
 		return err
 	}
@@ -65,20 +66,40 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 // admitAndOpen waits for an admission slot and opens a session for an offer. It
 // releases the slot before the response is written, so that a slow reader cannot block
 // other clients.
-func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.PublisherSetup, agent string) (*session.Session, error) {
+func (e *Endpoint) admitAndOpen(ctx context.Context, setup session.PublisherSetup) (*session.Session, error) {
 	release, err := e.Sessions.Admit(ctx, session.RolePublisher)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	offer, err := negotiate.ParseOffer(body)
+	offer, err := negotiate.ParseOffer(setup.Request.Offer)
 	if err != nil {
 		return nil, err
 	}
 	if err := e.Sessions.CheckPublish(offer); err != nil {
 		return nil, err
 	}
-	return e.open(offer, setup, retransmitsAudio(agent)) //nolint:contextcheck // the session outlives the request
+	return e.open(offer, setup, e.Sessions.OpenPublisher)
+}
+
+// Resume continues a publisher's session of an earlier process. The caller has admitted it again.
+func (e *Endpoint) Resume(r session.Resumption) (*session.Session, error) {
+	offer, err := negotiate.ParseOffer(r.Request.Offer)
+	if err != nil {
+		return nil, err
+	}
+	setup := session.PublisherSetup{ID: r.ID, Labels: r.Labels, Request: r.Request, Remote: r.Remote, Near: r.Near}
+	s, err := e.open(offer, setup, func(o *negotiate.Offer, setup session.PublisherSetup) (*session.Session, error) {
+		return e.Sessions.ResumePublisher(o, setup, r)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if p, err := e.publishers.Find(r.ID); err == nil {
+		p.isResumed.Store(true)
+	}
+	s.Continue()
+	return s, nil
 }
 
 // expectedCodec returns the MIME type that the answer selects for a kind of media, which is the
@@ -94,9 +115,13 @@ func expectedCodec(offer *negotiate.Offer, kind string) string {
 	return ""
 }
 
+// opener is session.Table.OpenPublisher, or a function like it.
+type opener func(*negotiate.Offer, session.PublisherSetup) (*session.Session, error)
+
 // open claims the publication and opens a session whose lifetime is tied to the
-// claim's. With requestsAudio, lost audio is requested whatever the offer says.
-func (e *Endpoint) open(offer *negotiate.Offer, setup session.PublisherSetup, requestsAudio bool) (*session.Session, error) {
+// claim's.
+func (e *Endpoint) open(offer *negotiate.Offer, setup session.PublisherSetup, openSession opener) (*session.Session, error) {
+	requestsAudio := retransmitsAudio(setup.Request.Agent)
 	var s *session.Session
 	opened := make(chan struct{}) // closed once s has its final value
 	defer close(opened)
@@ -157,6 +182,7 @@ func (e *Endpoint) open(offer *negotiate.Offer, setup session.PublisherSetup, re
 			return
 		}
 		in.OnSenderReport, in.OnPacket = track.SenderReport, track.TryReceive
+		in.ReadCache = track.NewCacheReader(in.PayloadType).Read
 	}
 	p := &publisher{claim: claim}
 	p.events.Types, p.events.Gauge = advertisedEvents, &sse.Gauge{Type: eventDemand, Look: p.demand}
@@ -167,7 +193,7 @@ func (e *Endpoint) open(offer *negotiate.Offer, setup session.PublisherSetup, re
 		claim.Close()
 	}
 	setup.Closed = func(diagnosis.Cause) { cleanup() }
-	if s, err = e.Sessions.OpenPublisher(offer, setup); err != nil {
+	if s, err = openSession(offer, setup); err != nil {
 		s = nil
 		cleanup()
 		return nil, err

@@ -1,14 +1,17 @@
 package whip
 
 import (
+	"sync/atomic"
+
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
 	"github.com/sluicemedia/sluice/internal/rtc/sse"
 )
 
 // publisher holds the event streams and the claim of a publisher's session.
 type publisher struct {
-	events sse.Session
-	claim  *sfu.Claim
+	events    sse.Session
+	claim     *sfu.Claim
+	isResumed atomic.Bool // until its client opens an event stream
 }
 
 // advertisedEvents are the event types of a publisher's session. WHIP does not define
@@ -35,6 +38,10 @@ func (e *Endpoint) Events(id string) (*sse.Session, error) {
 	p, err := e.publishers.Find(id)
 	if err != nil {
 		return nil, err
+	}
+	// A client that reads events has seen its node go, and may be opening a new session already.
+	if p.isResumed.Swap(false) {
+		p.claim.Yield()
 	}
 	return &p.events, nil
 }

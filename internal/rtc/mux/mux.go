@@ -46,7 +46,9 @@ type Mux struct {
 	log        *slog.Logger
 	reading    readPeriod
 	revoked    revocations
+	issuer     issuer
 	done       chan struct{} // closed when the read loop has ended
+	closeOnce  sync.Once     // of the sockets
 
 	mu     sync.RWMutex // guards the maps; owners' locks are taken before it, never under it
 	ufrags map[string]Owner
@@ -91,6 +93,7 @@ func Listen(e *env.Env, at netip.AddrPort, log *slog.Logger) (*Mux, error) {
 		pending: make(map[netip.AddrPort]*Route),
 		paths:   make(map[netip.AddrPort]*Path),
 		sources: newSources(),
+		issuer:  newIssuer(),
 	}
 	m.Publishers = NewPipe(m, publisherQueue, m.writePublishers)
 	return m, nil
@@ -193,7 +196,7 @@ func (m *Mux) receiveSTUN(r *Responder, b []byte, from netip.AddrPort) {
 	switch {
 	case o != nil:
 		o.HandleCheck(r, b, from)
-	case !m.refuseRevoked(r, from):
+	case !m.refuseRevoked(r, from) && !m.refuseEarlier(r, from):
 		m.Drop(DropUnknownUfrag)
 		m.Traces.Add(r.Remote, time.Now())
 	}
@@ -281,9 +284,12 @@ func (m *Mux) Sizes() (ufrags, addrs, pending int) {
 // Abandon closes a Mux on which Run was never called.
 func (m *Mux) Abandon() error { return errors.Join(m.sockets.close(), m.Publishers.Close()) }
 
-// Close closes the socket and waits for the read loop.
-func (m *Mux) Close() error {
-	err := m.sockets.close()
+// CloseSocket closes the socket and waits for the read loop. Later calls do nothing.
+func (m *Mux) CloseSocket() (err error) {
+	m.closeOnce.Do(func() { err = m.sockets.close() })
 	<-m.done
-	return errors.Join(err, m.Publishers.Close())
+	return err
 }
+
+// Close is CloseSocket, and also closes Publishers.
+func (m *Mux) Close() error { return errors.Join(m.CloseSocket(), m.Publishers.Close()) }

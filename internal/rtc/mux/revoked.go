@@ -67,9 +67,14 @@ func (m *Mux) refuseRevoked(r *Responder, from netip.AddrPort) bool {
 	if !ok || !time.Now().Before(ended.expires) {
 		return false
 	}
-	if result, _ := r.Verify(ended.generation, from); result != CheckAccepted && result != CheckNominated {
+	return m.forbid(r, ended.generation, from)
+}
+
+// forbid responds with 403 to the decoded check if it is authentic. It reports whether it has.
+func (m *Mux) forbid(r *Responder, g *Generation, from netip.AddrPort) bool {
+	if result, _ := r.Verify(g, from); result != CheckAccepted && result != CheckNominated {
 		return false
 	}
-	_, _ = m.SendFrom(r.Forbid(ended.generation), from, r.Destination) // a failed write is like packet loss
+	_, _ = m.SendFrom(r.Forbid(g), from, r.Destination) // a failed write is like packet loss
 	return true
 }

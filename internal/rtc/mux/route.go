@@ -55,7 +55,9 @@ type Route struct {
 	lastReceived        atomic.Int64
 	lastSent            atomic.Int64
 	ignoresChecks       atomic.Bool
-	SuppressCloseNotify bool       // set it before the first Add
+	SuppressCloseNotify bool   // set it before the first Add
+	OnMove              func() // likewise; if not nil, it is called when Pair changes, and must not block
+	isResumed           bool
 	mu                  sync.Mutex // guards the fields below; taken before Mux.mu
 	generations         []*Generation
 	addrs               []netip.AddrPort // oldest first
@@ -162,7 +164,8 @@ func (r *Route) HandleCheck(res *Responder, b []byte, from netip.AddrPort) {
 	if p := m.Path(from); p != nil {
 		p.generation.Store(g)
 	}
-	if result, reply := res.Verify(g, m.PeerAddr(from)); result != CheckAccepted && result != CheckNominated {
+	result, reply := res.Verify(g, m.PeerAddr(from))
+	if result != CheckAccepted && result != CheckNominated {
 		m.Counters.Checks[result].Add(1)
 		if result == CheckIntegrity {
 			m.Traces.Add(res.Remote, time.Now()) // the sender may be using an old answer
@@ -174,6 +177,10 @@ func (r *Route) HandleCheck(res *Responder, b []byte, from netip.AddrPort) {
 		return
 	}
 	r.observer.CheckAccepted(res.request.nominates)
+	if r.isResumed {
+		r.answer(reply, from, res.Destination, res.request.nominates)
+		return
+	}
 	m.expectResponse(res, from)
 	m.mu.Lock()
 	if len(m.pending) >= maxPending {
@@ -193,7 +200,7 @@ func (r *Route) HandleDatagram(b []byte, from netip.AddrPort) {
 	taken := true
 	if IsDTLS(b) {
 		r.observer.ReceivedDTLS(b)
-		taken = r.mux.Publishers.Push(b, from)
+		taken = r.isResumed || r.mux.Publishers.Push(b, from)
 	} else if media := r.media.Load(); media != nil {
 		taken = (*media).ReceiveMedia(b, now, r.mux.reading.isBusy(now))
 	}
@@ -248,9 +255,13 @@ func (r *Route) KeepAlive(now time.Time) {
 // nominated pair.
 func (r *Route) noteDestination(to netip.AddrPort) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.to != to {
+	hasMoved := r.to != to
+	if hasMoved {
 		r.to, r.transport = to, r.mux.Transport(to)
+	}
+	r.mu.Unlock()
+	if hasMoved && r.OnMove != nil {
+		r.OnMove()
 	}
 }
 

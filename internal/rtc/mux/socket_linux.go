@@ -36,6 +36,10 @@ func openSenders(network string, at netip.AddrPort, first *net.UDPConn, n int) (
 	if !at.Addr().IsValid() {
 		address = fmt.Sprintf(":%d", local.Port)
 	}
+	if local.IP.To4() != nil { // a supervisor's socket on all addresses may lack IPv6
+		network = "udp4"
+		address = local.String()
+	}
 	for range n {
 		p, err := l.ListenPacket(context.Background(), network, address) //nolint:forbidigo // binding does not block
 		if err != nil {

@@ -22,6 +22,7 @@ type Session struct {
 	role         Role
 	labels       Labels
 	since        time.Time
+	opened       time.Time    // in this process; later than since if the session was resumed
 	from         netip.Addr   // source of the POST; zero if unknown
 	near         []netip.Addr // see PublisherSetup.Near
 	// Set by setRemoteDescription, which a proposal calls only once it is answered.
@@ -30,6 +31,7 @@ type Session struct {
 
 	transport mediaTransport // set before the session is added to the Table
 	closed    func(diagnosis.Cause)
+	saving    *saving                         // nil unless Save can succeed
 	diagnose  func(time.Time) diagnosis.Cause // diagnoses the media; may be nil
 	done      chan struct{}
 	position  wheelPosition // in the Table's wheel; guarded by the Table's lock
@@ -57,6 +59,7 @@ type Session struct {
 	connected time.Time // when the DTLS handshake completed
 	restarted time.Time // time of the last ICE restart
 
+	suspends       bool            // see Suspend
 	dismissal      diagnosis.Cause // see Dismiss; "" before it
 	dismissalTimer *time.Timer     // may be nil
 }
@@ -78,9 +81,10 @@ func (s state) String() string {
 // setRemoteDescription before the session handles a PATCH.
 func (t *Table) newSession(id string, role Role, l Labels, closed func(diagnosis.Cause)) *Session {
 	id = cmp.Or(id, t.NewID())
+	now := time.Now()
 	return &Session{
 		t: t, id: id, publicID: PublicID(id),
-		role: role, labels: l, since: time.Now(), closed: closed,
+		role: role, labels: l, since: now, opened: now, closed: closed,
 		done: make(chan struct{}), etag: newETag(),
 	}
 }
@@ -199,6 +203,7 @@ func (s *Session) Restart(f *negotiate.Fragment) (reply []byte, etag string, err
 	}
 	reply = s.restartReply.Marshal(negotiate.AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.sharedCandidates(), Near: s.near, TCP: s.t.cfg.TCP})
 	etag = newETag()
+	defer s.noteChange()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remote = negotiate.Credentials{UFrag: strings.Clone(f.UFrag), Pwd: strings.Clone(f.Pwd)}
@@ -322,6 +327,7 @@ func (s *Session) finish(c diagnosis.Cause) {
 	s.closed(c)
 	s.logEnd(c)
 	s.callbackMu.Unlock()
+	s.noteChange()
 	s.emitLeft(c)
 }
 
@@ -339,6 +345,10 @@ func (s *Session) logEnd(c diagnosis.Cause) {
 		if !v.FirstVideo.IsZero() {
 			attrs = append(attrs, slog.Int64("first_frame_ms", v.FirstVideo.Sub(s.since).Milliseconds()))
 		}
+	}
+	if s.IsSuspended() {
+		s.t.log.Info("session suspended", attrs...)
+		return
 	}
 	s.t.log.Info("session ended", attrs...)
 }

@@ -79,7 +79,7 @@ func (s *Session) emitJoined() {
 		return
 	}
 	s.events.state = stateConnecting.String()
-	s.emit(Joined, s.since, s.events.state, "")
+	s.emit(Joined, s.opened, s.events.state, "")
 }
 
 // emitChanged emits a Changed event if the state or cause differs from the last event.

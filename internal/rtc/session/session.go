@@ -68,6 +68,14 @@ type Config struct {
 	// OnTransport, if not nil, is called within a second of a change of a connected
 	// session's transport. It needs OnEvent, and is called under the same rules.
 	OnTransport func(TransportChange)
+	// OnPublisherChange, if not nil, is called when the result of a session's Save may have changed. It
+	// must neither block nor call the session.
+	OnPublisherChange func(*Session)
+	// Secret lets the Table tell the viewers of an earlier one with the same secret that they are
+	// disconnected. It may be nil.
+	Secret []byte
+	// Paused leaves datagrams in the socket until Table.Start.
+	Paused bool
 
 	// Env is for the tests of this module. Leave it nil.
 	Env *env.Env
@@ -79,6 +87,7 @@ type Config struct {
 type PublisherSetup struct {
 	ID        string // from Table.NewID; generated if empty
 	Labels    Labels
+	Request   Request      // only for Session.Save
 	Remote    netip.Addr   // client address, used to limit unconnected sessions; zero and loopback are exempt
 	Connected func() error // called when DTLS completes; an error ends the session
 	Track     func(*transport.IncomingTrack)

@@ -56,6 +56,7 @@ type Table struct {
 	dataHandler  atomic.Pointer[DataHandler]
 	admission    admission
 	wg           sync.WaitGroup
+	reading      sync.Once // starts the read loop
 	quit         chan struct{}
 	problemLogs  *rate.Limiter // limits log lines about session problems
 	changeEvents *rate.Limiter // limits Changed events
@@ -119,10 +120,21 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 	t.viewerGroup = transport.NewViewerGroup(shared, t.plane)
 	every := min(cfg.ConnectTimeout, cfg.ConsentTimeout, t.viewerGroup.HandshakeTimeout) / 8
 	t.wheel = newWheel(max(slotTime, min(every, time.Second)))
-	t.wg.Go(m.Run)
+	if cfg.Secret != nil {
+		m.SetSecret(cfg.Secret)
+	}
+	if !cfg.Paused {
+		t.Start()
+	}
 	t.wg.Go(t.sweep)
 	return t, nil
 }
+
+// Start begins to read the media socket of a Table with Config.Paused. Later calls do nothing.
+func (t *Table) Start() { t.reading.Do(func() { t.wg.Go(t.mux.Run) }) }
+
+// ConsentTimeout returns the silence that ends a session.
+func (t *Table) ConsentTimeout() time.Duration { return t.cfg.ConsentTimeout }
 
 // MediaAddr returns the address of the media socket.
 func (t *Table) MediaAddr() netip.AddrPort { return t.mux.Addr() }
@@ -149,12 +161,9 @@ func (t *Table) OpenPublisher(o *negotiate.Offer, setup PublisherSetup) (*Sessio
 	}
 	s := t.newSession(setup.ID, RolePublisher, setup.Labels, setup.Closed)
 	data := t.acceptData(s, offer, setup.Remote)
-	s.setRemoteDescription(offer)
-	s.from, s.near, s.diagnose = setup.Remote, setup.Near, setup.Diagnose
-	tr, answer, err := t.publisherGroup.Open(offer, transport.PublisherParams{
-		Session: transportOwner{s}, Peer: s.peer(), Connected: setup.Connected, Data: data,
-		Track: setup.Track,
-	})
+	params := s.publisherParams(offer, setup, t.cfg.Simulcast)
+	params.Data = data
+	tr, answer, err := t.publisherGroup.Open(offer, params)
 	if err != nil {
 		return nil, err
 	}
@@ -294,9 +303,9 @@ func (t *Table) evictStalePublisher(from netip.Addr) {
 	slices.MinFunc(stale, func(a, b *Session) int { return a.since.Compare(b.since) }).end(diagnosis.CauseNoICE)
 }
 
-// Close ends all sessions with close_notify and closes the socket. It waits up to 1.3 s
-// for the sessions' Closed callbacks before closing the socket, but returns only when
-// all goroutines have ended.
+// Close ends all sessions, with close_notify unless they are to be suspended, and closes the
+// socket. It waits up to 1.3 s for the sessions' Closed callbacks before closing the socket,
+// but returns only when all goroutines have ended.
 func (t *Table) Close() error {
 	t.mu.Lock()
 	alreadyClosing := t.closing
@@ -308,7 +317,8 @@ func (t *Table) Close() error {
 	}
 	limit := time.NewTimer(closeTimeout)
 	defer limit.Stop()
-	for _, s := range t.List() {
+	t.Start()
+	for _, s := range slices.DeleteFunc(t.List(), (*Session).awaitsSuspension) {
 		s.end(diagnosis.CauseDrained)
 	}
 	t.mu.Lock()
@@ -326,7 +336,16 @@ wait:
 	err := t.plane.Close() // before the socket it writes to
 	close(t.quit)
 	t.tcp.Close()
-	// Stop the read loop before closing the publishers' connection that it feeds.
+	// The suspended sessions end after the socket. They then send nothing, and have got all
+	// datagrams that the next process will not.
+	err = errors.Join(err, t.mux.CloseSocket())
+	suspended := t.List()
+	for _, s := range suspended {
+		s.suspend()
+	}
+	for _, s := range suspended {
+		<-s.done
+	}
 	err = errors.Join(err, t.mux.Close(), t.publisherGroup.Close())
 	t.wait()
 	if err != nil {

@@ -1,6 +1,7 @@
 package sfu
 
 import (
+	"encoding/binary"
 	"slices"
 	"testing"
 	"time"
@@ -86,5 +87,38 @@ func TestCacheDiscardsOversizedGOP(t *testing.T) {
 				t.Error("got cached packets after the GOP was discarded")
 			}
 		})
+	}
+}
+
+func TestCacheReaderReturnsEachPacketOnce(t *testing.T) {
+	track := &Track{}
+	track.inserted.insert(10)
+	reader := track.NewCacheReader(96)
+	for _, step := range []struct {
+		key      uint64
+		added    []uint64
+		want     []uint16
+		replaces bool
+	}{
+		{key: 11, added: []uint64{12}, want: []uint16{10, 11}},
+		{added: []uint64{14}, want: []uint16{13}},
+		{},
+		{added: []uint64{13}, want: []uint16{10, 11, 12, 13}, replaces: true},
+		{key: 15, want: []uint16{14}, replaces: true},
+	} {
+		if step.key > 0 {
+			track.cache.start(&packet.Packet{Seq: step.key})
+		}
+		for _, seq := range step.added {
+			track.cache.add(&packet.Packet{Seq: seq})
+		}
+		list, replaces := reader.Read()
+		var got []uint16
+		for _, b := range list {
+			got = append(got, binary.BigEndian.Uint16(b[2:]))
+		}
+		if !slices.Equal(got, step.want) || replaces != step.replaces {
+			t.Errorf("%+v: got the numbers %v and replaces=%t", step, got, replaces)
+		}
 	}
 }

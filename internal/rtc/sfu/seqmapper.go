@@ -25,6 +25,14 @@ func (r *seqMapper) translate(wire uint64) uint64 {
 	return wire + r.baseOffset
 }
 
+// latestOffset returns what translate adds to the numbers after the last insertion.
+func (r *seqMapper) latestOffset() uint64 {
+	if len(r.steps) == 0 {
+		return r.baseOffset
+	}
+	return r.steps[len(r.steps)-1].offset
+}
+
 // insert reserves a sequence number before the packet numbered wire.
 func (r *seqMapper) insert(wire uint64) {
 	offset := r.translate(wire) - wire + 1

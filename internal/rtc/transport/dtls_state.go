@@ -23,13 +23,20 @@ func suspend(conn *dtls.Conn, p *mux.Pipe) (state *dtls.State, wasClosed bool) {
 	// Mute first, because Close would send close_notify. Read the state afterwards, so
 	// that no record number can be used twice.
 	p.Mute()
-	if st, ok := conn.ConnectionState(); ok {
-		st.PeerCertificates, st.IdentityHint, st.SessionID = nil, nil, nil
-		state = &st
-	}
+	state = stateOf(conn)
 	_, err := conn.Write(nil) // Read returns EOF for a closed pipe too
 	_ = conn.Close()          // muted, so nothing is sent
 	return state, errors.Is(err, dtls.ErrConnClosed)
+}
+
+// stateOf returns as much of a connection's state as resuming it needs, or nil.
+func stateOf(conn *dtls.Conn) *dtls.State {
+	st, ok := conn.ConnectionState()
+	if !ok {
+		return nil
+	}
+	st.PeerCertificates, st.IdentityHint, st.SessionID = nil, nil, nil
+	return &st
 }
 
 // resumableState has the fields of dtls.State.MarshalBinary that a resumed connection needs.
@@ -50,11 +57,16 @@ func rewind(st *dtls.State, remoteEpoch uint16) (*dtls.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("export the state: %w", err)
 	}
+	return editState(encoded, func(s *resumableState) { s.RemoteEpoch = remoteEpoch })
+}
+
+// editState returns the state that results from a change of an encoded one.
+func editState(encoded []byte, edit func(*resumableState)) (*dtls.State, error) {
 	var fields resumableState
 	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(&fields); err != nil {
 		return nil, fmt.Errorf("decode the state: %w", err)
 	}
-	fields.RemoteEpoch = remoteEpoch
+	edit(&fields)
 	var edited bytes.Buffer
 	if err := gob.NewEncoder(&edited).Encode(fields); err != nil {
 		return nil, fmt.Errorf("encode the state: %w", err)

@@ -51,6 +51,8 @@ type inbound struct {
 	lastUnmatched atomic.Int64
 	received      atomic.Uint64 // see Usage.Bytes
 
+	earlier map[uint32]earlierPackets // by SSRC; nil unless the publisher is resumed
+
 	twcc  *twcc.Recorder
 	since time.Time
 	remb  *rembEstimator // nil unless the video, or audio without video, has REMB and no transport-wide feedback
@@ -91,6 +93,8 @@ type inboundLayer struct {
 	rid     string
 	ssrc    uint32 // announced in the offer; 0 if not
 	rtxSSRC uint32 // announced in the offer or learned from packets; 0 if unknown
+	// earlierSSRC is the SSRC that an earlier process has seen with the rid, or 0.
+	earlierSSRC uint32
 
 	track    *IncomingTrack // the current stream
 	restarts int
@@ -249,6 +253,7 @@ func (in *inbound) stream(s *inboundSection, h *rtp.Header) *IncomingTrack {
 	if l.early.isNear(h.Timestamp, s.codec.ClockRate) {
 		l.early.deliver(t)
 	}
+	in.replayEarlier(t, h.SequenceNumber)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if old := l.track; old != nil {

@@ -24,7 +24,15 @@ func (s *inboundSection) layer(h *rtp.Header) *inboundLayer {
 	if first := s.layers[0]; first.rid == "" {
 		return first
 	}
-	return s.layerByRID(h, s.ridID)
+	if l := s.layerByRID(h, s.ridID); l != nil {
+		return l
+	}
+	for _, l := range s.layers {
+		if l.track == nil && l.earlierSSRC == h.SSRC {
+			return l
+		}
+	}
+	return nil
 }
 
 // layerByRID returns the layer that header extension id names, or nil.

@@ -149,3 +149,14 @@ func TestInboundLayerAllocations(t *testing.T) {
 		t.Errorf("got %v allocations a packet, want 0", n)
 	}
 }
+
+func TestResumedLayersNeedNoRID(t *testing.T) {
+	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
+	in.resume(&PublisherState{Layers: map[string]uint32{"h": 2, "l": 1}})
+	for _, ssrc := range []uint32{9, 1} {
+		in.receive(packetOf(t, rtp.Header{PayloadType: 96, SSRC: ssrc}, "no rid"), time.Now())
+	}
+	if len(r.tracks) != 1 || r.tracks[0].RID != "l" || r.tracks[0].SSRC != 1 {
+		t.Errorf("got %d tracks, want that of l", len(r.tracks))
+	}
+}

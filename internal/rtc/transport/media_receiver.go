@@ -31,6 +31,7 @@ type mediaReceiver struct {
 	// the fields from decrypter on without the lock.
 	queuing   bool
 	closed    bool
+	positions []protect.Position // of decrypter, as of the last feedback
 	decrypter *protect.Decrypter
 	header    rtp.Header // of the current packet
 	schedule  feedbackSchedule
@@ -94,15 +95,23 @@ func (r *mediaReceiver) run() {
 		r.handleQueue()
 		select {
 		case <-r.done:
+			r.handleQueue() // the next process does not get these packets again
+			r.takeOver()
 			return
 		case <-r.wake:
 		case <-r.schedule.timer.C:
-			r.mu.Lock()
-			r.queuing = true // rather than make the read loop wait for the lock
-			r.mu.Unlock()
+			r.takeOver() // rather than make the read loop wait for the lock
 			r.schedule.send(r.in, time.Now())
 		}
 	}
+}
+
+// takeOver makes run responsible for the packets, and notes the positions.
+func (r *mediaReceiver) takeOver() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queuing = true
+	r.positions = r.decrypter.AppendPositions(r.positions[:0])
 }
 
 // handleQueue handles the packets that are queued now. If no more arrive meanwhile, it returns

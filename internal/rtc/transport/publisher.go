@@ -3,10 +3,12 @@ package transport
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pion/rtcp"
@@ -30,7 +32,7 @@ func randomSSRC() uint32 {
 
 // Publisher is the transport of one publisher. It uses a PeerConnection for ICE, DTLS
 // and outgoing RTCP. Incoming media bypasses it and goes to a mediaReceiver, and data channels
-// run on its DTLS connection.
+// run on its DTLS connection. A publisher from an earlier process has a resumedLink instead.
 type Publisher struct {
 	group        *PublisherGroup
 	session      Session
@@ -38,8 +40,11 @@ type Publisher struct {
 	created      time.Time
 	onConnected  func() error
 	onTrack      func(*IncomingTrack)
-	diag         *diagnostics // allocated separately: route refers to it and may outlive the Publisher
-	pc           *webrtc.PeerConnection
+	onChange     func()                 // may be nil
+	diag         *diagnostics           // allocated separately: route refers to it and may outlive the Publisher
+	pc           *webrtc.PeerConnection // nil if resumed is not
+	resumed      *resumedLink
+	handshake    atomic.Pointer[DTLSState] // nil before the handshake, and without onChange
 	in           *inbound
 	media        *mediaReceiver
 	channels     *channelSet   // nil without data channels
@@ -57,7 +62,8 @@ type Publisher struct {
 	remote    negotiate.Credentials
 	own       negotiate.Credentials
 	up        bool
-	restarted time.Time // time of the last ICE restart; zero if none
+	restarted time.Time         // time of the last ICE restart; zero if none
+	layers    map[string]uint32 // see PublisherState.Layers
 }
 
 // answer negotiates with pion and returns the answer for the publisher.
@@ -139,18 +145,29 @@ func (p *Publisher) markConnected() {
 			p.group.cfg.Log.Info("publisher refused after connecting", "err", err)
 			p.session.End(diagnosis.CauseReplaced)
 		}
+		p.noteChange()
 	})
 }
 
 // track announces a stream. It reports false if the session has ended.
 func (p *Publisher) track(t *IncomingTrack) bool {
 	p.markConnected()
+	p.noteLayer(t)
 	return p.session.Notify(func() { p.onTrack(t) })
 }
 
 // feedback sends packets in one datagram.
 func (p *Publisher) feedback(packets []rtcp.Packet) error {
-	if err := p.pc.WriteRTCP(packets); err != nil {
+	var err error
+	if p.resumed != nil {
+		err = p.resumed.rtcp.write(packets)
+	} else {
+		err = p.pc.WriteRTCP(packets)
+	}
+	if errors.Is(err, errNoIndex) {
+		p.session.End(diagnosis.CauseInternal)
+	}
+	if err != nil {
 		return fmt.Errorf("session: send feedback: %w", err)
 	}
 	return nil
@@ -162,6 +179,21 @@ func (p *Publisher) feedback(packets []rtcp.Packet) error {
 func (p *Publisher) Restart(remote negotiate.Credentials) (negotiate.Credentials, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	own, err := p.renewCredentials(remote)
+	if err != nil {
+		return negotiate.Credentials{}, err
+	}
+	p.route.Add(mux.NewGeneration(mux.Credentials(own), mux.Credentials(remote)))
+	p.route.Remove(p.own.UFrag)
+	p.remote, p.own, p.restarted = remote, own, time.Now()
+	return own, nil
+}
+
+// renewCredentials returns the gateway's credentials for an ICE restart. The caller holds p.mu.
+func (p *Publisher) renewCredentials(remote negotiate.Credentials) (negotiate.Credentials, error) {
+	if p.resumed != nil {
+		return negotiate.Credentials{UFrag: rand.Text(), Pwd: rand.Text()}, nil
+	}
 	negotiate.SetCredentials(&p.offer, remote)
 	text, err := p.offer.Marshal()
 	if err != nil {
@@ -171,14 +203,7 @@ func (p *Publisher) Restart(remote negotiate.Credentials) (negotiate.Credentials
 	if err != nil {
 		return negotiate.Credentials{}, err
 	}
-	own, err := negotiate.ParseIngestAnswer(answer)
-	if err != nil {
-		return negotiate.Credentials{}, err
-	}
-	p.route.Add(mux.NewGeneration(mux.Credentials(own), mux.Credentials(remote)))
-	p.route.Remove(p.own.UFrag)
-	p.remote, p.own, p.restarted = remote, own, time.Now()
-	return own, nil
+	return negotiate.ParseIngestAnswer(answer)
 }
 
 // Sweep ends the session if it has not connected in time or has lost consent, and
@@ -200,10 +225,21 @@ func (p *Publisher) Sweep(now time.Time) {
 		// No check has arrived for the new ICE session. Media may still arrive on the old
 		// one, but pion no longer sends to it.
 		restarted.After(checked) && now.Sub(restarted) > p.group.cfg.ConsentTimeout:
-		p.session.End(diagnosis.CauseConsentLost)
+		p.session.End(p.silenceCause())
+	case p.isUnheard():
+		p.route.Probe()
 	default:
 		p.route.KeepAlive(now)
 	}
+}
+
+// silenceCause returns the cause for a peer that has stopped sending. One that this process has
+// never heard was lost with the earlier one.
+func (p *Publisher) silenceCause() diagnosis.Cause {
+	if p.isUnheard() {
+		return diagnosis.CauseNodeLost
+	}
+	return diagnosis.CauseConsentLost
 }
 
 // Diagnose returns the current problem with the connection, or "" if there is none.
@@ -240,12 +276,21 @@ func (p *Publisher) Close() {
 	p.media.close()
 	p.stopData()
 	p.wg.Wait()
-	p.awaitRestart()
-	if err := p.pc.GracefulClose(); err != nil { // sends close_notify unless the route suppresses it
-		p.group.cfg.Log.Debug("cannot close peer connection", "err", err)
-	}
+	p.closeDTLS()
 	p.in.close()
 	p.route.Close()
+}
+
+// closeDTLS sends close_notify unless the route suppresses it.
+func (p *Publisher) closeDTLS() {
+	if p.resumed != nil {
+		p.resumed.close(!p.route.SuppressCloseNotify)
+		return
+	}
+	p.awaitRestart()
+	if err := p.pc.GracefulClose(); err != nil {
+		p.group.cfg.Log.Debug("cannot close peer connection", "err", err)
+	}
 }
 
 // awaitRestart waits up to restartWait for an ICE restart to complete.

@@ -21,12 +21,13 @@ type PublisherGroup struct {
 	udp       *peerMux
 	peerCert  webrtc.Certificate
 	connField connField
+	dtls      dtlsOptions // of resumed publishers
 }
 
 // NewPublisherGroup returns a group and starts pion's goroutine that reads
 // cfg.Mux.Publishers. There can be only one group per Mux.
 func NewPublisherGroup(cfg Config) (*PublisherGroup, error) {
-	g := &PublisherGroup{cfg: cfg, logs: pionLogs{cfg.Log}}
+	g := &PublisherGroup{cfg: cfg, logs: pionLogs{cfg.Log}, dtls: newDTLSOptions(cfg.Certificate, cfg.Log)}
 	var err error
 	g.connField, err = findConnField()
 	if err != nil {
@@ -50,30 +51,19 @@ type PublisherParams struct {
 	// Data, if not nil, serves a data channel on its own goroutine. The offer must then
 	// have accepted data channels.
 	Data func(*DataChannel)
+	// Changed, if not nil, is called directly when the result of Publisher.State changes other than by
+	// Restart. It must not block.
+	Changed func()
 }
 
 // Open answers a publisher's offer and starts accepting its connectivity checks. It returns
 // a *negotiate.OfferError if the offer is unacceptable.
 func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Publisher, answer []byte, err error) {
-	plan, err := o.PlanIngest()
+	p, plan, err := g.newPublisher(o, params)
 	if err != nil {
 		return nil, nil, err
 	}
-	p = &Publisher{
-		group: g, session: params.Session, peer: params.Peer, created: time.Now(),
-		onConnected: params.Connected, onTrack: params.Track,
-		fingerprints: o.Fingerprints,
-		remote:       negotiate.Credentials{UFrag: o.UFrag, Pwd: o.Pwd},
-		diag:         &diagnostics{},
-		ssrc:         randomSSRC(),
-		channels:     newChannelSet(params.Session, params.Data, o.MaxMessage()),
-		dtls:         make(chan net.Conn, 1),
-		nominated:    make(chan struct{}, 1),
-	}
-	p.in = newInbound(p, sectionsOf(o.WithoutData(), plan))
-	p.media = newMediaReceiver(p.in, p.ssrc, func() { p.session.End(diagnosis.CauseTooMany) })
-	p.route = mux.NewRoute(g.cfg.Mux, p.diag, p.media) // pion may report states before the answer exists
-	p.route.SuppressCloseNotify = o.HangsOnCloseNotify
+	p.route = p.newRoute(p.diag, o.HangsOnCloseNotify) // pion may report states before the answer exists
 	if err := p.offer.UnmarshalString(plan.Offer); err != nil {
 		return nil, nil, fmt.Errorf("session: read own offer: %w", err)
 	}
@@ -95,11 +85,46 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 		_ = p.pc.GracefulClose() // nothing was sent yet
 		return nil, nil, err
 	}
-	p.wg.Go(p.media.run)
+	p.run(p.runData)
+	return p, answer, nil
+}
+
+// newPublisher returns a publisher that has neither a route nor a connection.
+func (g *PublisherGroup) newPublisher(o *negotiate.Offer, params PublisherParams) (*Publisher, *negotiate.IngestPlan, error) {
+	plan, err := o.PlanIngest()
+	if err != nil {
+		return nil, nil, err
+	}
+	p := &Publisher{
+		group: g, session: params.Session, peer: params.Peer, created: time.Now(),
+		onConnected: params.Connected, onTrack: params.Track, onChange: params.Changed,
+		fingerprints: o.Fingerprints,
+		remote:       negotiate.Credentials{UFrag: o.UFrag, Pwd: o.Pwd},
+		diag:         &diagnostics{},
+		ssrc:         randomSSRC(),
+		channels:     newChannelSet(params.Session, params.Data, o.MaxMessage()),
+		dtls:         make(chan net.Conn, 1),
+		nominated:    make(chan struct{}, 1),
+		layers:       make(map[string]uint32),
+	}
+	p.in = newInbound(p, sectionsOf(o.WithoutData(), plan))
+	p.media = newMediaReceiver(p.in, p.ssrc, func() { p.session.End(diagnosis.CauseTooMany) })
+	return p, plan, nil
+}
+
+func (p *Publisher) newRoute(o mux.Observer, suppressCloseNotify bool) *mux.Route {
+	r := mux.NewRoute(p.group.cfg.Mux, o, p.media)
+	r.SuppressCloseNotify = suppressCloseNotify
+	r.OnMove = p.onChange
+	return r
+}
+
+// run starts the goroutines that receive media and read the DTLS connection.
+func (p *Publisher) run(readDTLS func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // it belongs to no request; Close cancels it
 	p.stopData = cancel
-	p.wg.Go(func() { p.runData(ctx) })
-	return p, answer, nil
+	p.wg.Go(p.media.run)
+	p.wg.Go(func() { readDTLS(ctx) })
 }
 
 // Close releases the shared state. All publishers must have been closed.

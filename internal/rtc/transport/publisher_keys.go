@@ -59,6 +59,14 @@ func (p *Publisher) startMedia(conn *dtls.Conn, active bool) error {
 	if err != nil {
 		return err
 	}
+	if p.onChange != nil {
+		state, err := stateOf(conn).MarshalBinary() // extractKeys has found a state
+		if err != nil {
+			return err
+		}
+		p.handshake.Store(&DTLSState{State: state, Active: active})
+		p.noteChange()
+	}
 	p.media.start(d)
 	p.dtls <- conn
 	return nil

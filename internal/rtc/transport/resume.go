@@ -288,7 +288,12 @@ func (v *Viewer) resumeOn(p *mux.Pipe, remoteEpoch uint16) (*dtls.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("session: resume DTLS: %w", err)
 	}
-	conn, err := dtls.ResumeWithOptions(st, p, to, v.group.dtls.shared...)
+	return resumeConn(st, p, to, v.group.dtls)
+}
+
+// resumeConn creates a connection on p from the state of a finished handshake.
+func resumeConn(st *dtls.State, p *mux.Pipe, to net.Addr, options dtlsOptions) (*dtls.Conn, error) {
+	conn, err := dtls.ResumeWithOptions(st, p, to, options.shared...)
 	if err != nil {
 		return nil, fmt.Errorf("session: resume DTLS: %w", err)
 	}

@@ -31,6 +31,9 @@ type IncomingTrack struct {
 	// reports whether it took the packet. It usually runs on the socket's read loop, so it
 	// must not block or retain b. Set it in the callback that announces the track.
 	OnPacket func(b []byte, arrived time.Time) bool
+	// ReadCache, if not nil, returns the fields of a CacheUpdate. Set it in the callback that announces
+	// the track.
+	ReadCache func() (packets [][]byte, replaces bool)
 
 	packets *packetio.Buffer
 	// unfinished counts the queued packets, and the one that Read returned last until

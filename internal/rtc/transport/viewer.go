@@ -83,7 +83,7 @@ type Viewer struct {
 // gateway's. Checks with the old credentials are accepted until the viewer nominates a
 // pair with the new ones. Restart returns ErrClosed after Close.
 func (v *Viewer) Restart(remote negotiate.Credentials) (negotiate.Credentials, error) {
-	g := mux.NewGeneration(newCredentials(), mux.Credentials(remote))
+	g := mux.NewGeneration(v.group.mux.NewCredentials(), mux.Credentials(remote))
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.phase == phaseClosed {

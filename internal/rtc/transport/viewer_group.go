@@ -48,9 +48,9 @@ func NewViewerGroup(cfg Config, plane *egress.Plane) *ViewerGroup {
 // NewAnswerConfig returns the SDP parameters for a new viewer, with random credentials.
 // The codecs in prefer are those being published.
 func (g *ViewerGroup) NewAnswerConfig(peer Peer, prefer []webrtc.RTPCodecCapability) negotiate.AnswerConfig {
-	local := newCredentials()
+	local := g.mux.NewCredentials()
 	c := g.cfg.answerConfig(negotiate.Credentials(local), peer)
-	c.CNAME, c.Prefer = newUFrag(), prefer
+	c.CNAME, c.Prefer = newCNAME(), prefer
 	return c
 }
 
@@ -109,10 +109,5 @@ func (g *ViewerGroup) Stats() HandshakeStats {
 // Wait waits for the handshake and alert goroutines. All viewers must have been closed.
 func (g *ViewerGroup) Wait() { g.wg.Wait() }
 
-// newUFrag returns an ICE username fragment with 80 random bits (RFC 8839 section 5.4).
-func newUFrag() string { return strings.ToLower(rand.Text()[:16]) }
-
-// newCredentials returns random ICE credentials for the gateway.
-func newCredentials() mux.Credentials {
-	return mux.Credentials{UFrag: newUFrag(), Pwd: strings.ToLower(rand.Text())}
-}
+// newCNAME returns an RTCP name with 80 random bits.
+func newCNAME() string { return strings.ToLower(rand.Text()[:16]) }
