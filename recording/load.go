@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/recorder"
@@ -25,14 +26,15 @@ func (l *loader) load() error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("recording: %w", err)
 	}
-	for _, found := range entries {
+	manifests := readManifests(l.cfg.Dir, entries)
+	for i, found := range entries {
 		dir := filepath.Join(l.cfg.Dir, found.Name())
 		switch id, gone := strings.CutSuffix(found.Name(), deletedSuffix); {
 		case !isValidID(id):
 		case gone:
 			l.table.leftovers.remove(dir)
 		default:
-			if err := l.recover(id, dir); err != nil {
+			if err := l.recover(id, dir, manifests[i]); err != nil {
 				l.cfg.Log.Error("a recording cannot be read; sluice recording export may save its media", "dir", dir, "err", err)
 			}
 		}
@@ -40,9 +42,35 @@ func (l *loader) load() error {
 	return nil
 }
 
+// readResult is the result of readRecord.
+type readResult struct {
+	record record
+	err    error
+}
+
+// readManifests reads the manifest of each entry that has the name of a recording. It reads
+// several at once, because the node receives no media meanwhile.
+func readManifests(dir string, entries []os.DirEntry) []readResult {
+	const readers = 8
+	results := make([]readResult, len(entries))
+	var reading sync.WaitGroup
+	for first := range readers {
+		reading.Go(func() {
+			for i := first; i < len(entries); i += readers {
+				if id := entries[i].Name(); isValidID(id) {
+					results[i].record, results[i].err = readRecord(filepath.Join(dir, id, manifestFile))
+				}
+			}
+		})
+	}
+	reading.Wait()
+	return results
+}
+
 // recover loads a recording and repairs the state that the previous process left it in.
-func (l *loader) recover(id, dir string) error {
-	r, err := readRecord(filepath.Join(dir, manifestFile))
+func (l *loader) recover(id, dir string, manifest readResult) error {
+	r := manifest.record
+	err := manifest.err
 	if errors.Is(err, os.ErrNotExist) && os.Remove(spoolDir(dir)) == nil {
 		return os.RemoveAll(dir) // the process crashed before the recording started
 	}
