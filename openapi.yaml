@@ -3811,7 +3811,7 @@ components:
             participant.left: { when: "a participant is no longer listed", data: "as `participant.joined`, and `cause`: `left`, `timeout`, `revoked` or `kicked`" }
             participant.self: { when: "first on a participant's own stream; transient", data: "its ID in `participant`" }
             publication.started: { when: "a publication's first media arrived: the stream is live", data: "`publication`, `session`, `identity`, `name`, `whep`, `muted`" }
-            publication.stopped: { when: "a publication is no longer live", data: "as `publication.started`" }
+            publication.stopped: { when: "a publication is no longer live", data: "as `publication.started`, and the `cause` `node-lost` if its node was killed or did not return in time" }
             publication.muted: { when: "a moderator muted or unmuted a publication", data: "as `publication.started`; `muted` is the current `{\"audio\",\"video\"}`" }
             program.changed: { when: "the room's program feed changed", data: "`publication`, or null; `audio` if another publication supplies it; `backup` during a failover" }
             layer.changed: { when: "a viewer switched to another layer or to audio only", data: "`session`, `publication`, `rid`, `before` (initially null) and `after` (`rid`, `paused`, `spatial_layers`, `temporal_layers`), `cause`, `estimate`" }

@@ -37,6 +37,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/room/outbox"
 	"github.com/sluicemedia/sluice/gateway/internal/room/placement"
 	"github.com/sluicemedia/sluice/gateway/internal/room/record"
+	"github.com/sluicemedia/sluice/gateway/internal/room/restart"
 	"github.com/sluicemedia/sluice/gateway/internal/room/roomlog"
 	"github.com/sluicemedia/sluice/gateway/internal/room/share"
 	"github.com/sluicemedia/sluice/gateway/internal/room/uplink"
@@ -64,6 +65,7 @@ type Gateway struct {
 	secrets       *secrets
 	pages         *web.Pages
 	node          *node.Node
+	records       *restart.Store
 	rpc           *noderpc.RPC
 	access        *access.Authority
 	mutes         *mutes.Store
@@ -86,6 +88,7 @@ type Gateway struct {
 	rooms         *room.Service
 	participants  *room.Participants
 	muter         *room.Muter
+	journal       *restart.Journal
 	record        *record.Service
 	presence      *presence.Hub
 	inbox         *share.Inbox

@@ -29,6 +29,10 @@ func (c *Config) drainSettings() drain.Settings {
 // Run serves until ctx is done or a listener fails. It then drains the node, if there are
 // other nodes, and stops everything that New and Run have started.
 func (g *Gateway) Run(ctx context.Context) (err error) {
+	if !g.node.Clustered() {
+		g.resume() // first, because the media socket may hold the publishers' packets
+	}
+	g.media.Sessions.Start()
 	failed := g.http.Serve(&g.workers, listener.Handlers{
 		Public: g.api.Handler(), Admin: g.adminHandler(), HTTPSRequired: g.api.ProblemHandler("https-required"), BaseURL: g.url,
 	})
@@ -41,6 +45,9 @@ func (g *Gateway) Run(ctx context.Context) (err error) {
 
 	// A supervisor kills the node at the drain deadline, so the drain leaves time to stop.
 	g.drainer.Stop(stopCtx, err == nil, g.cfg.ShutdownDelay, max(0, g.drainer.Settings().Deadline-httpStopTimeout))
+	if g.expectsToResume() {
+		g.journal.Suspend()
+	}
 	g.log.Info("node stopping", "sessions", len(g.media.Sessions.List()))
 	err = errors.Join(err, g.shutdown(stopCtx))
 	g.log.Info("node stopped", "node", g.node.ID)
@@ -69,11 +76,13 @@ func (g *Gateway) startWorkers(ctx context.Context) {
 	ctx, g.stopWorkers = context.WithCancel(ctx)
 	workers := []func(context.Context){
 		g.memory.Run, g.certs.Run, g.admission.Run, g.uplink.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
-		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run, g.drainer.Run, g.followAddresses,
+		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run, g.drainer.Run, g.followAddresses, g.runJournal,
 		func(context.Context) { g.media.ServeTCP() },
 	}
 	if g.node.Clustered() {
 		workers = append(workers, func(ctx context.Context) { g.node.WarnOfSharedAddress(ctx, g.media.Sessions.Candidates, g.log) })
+	} else if g.cfg.Env.IsSupervised() {
+		workers = append(workers, func(ctx context.Context) { g.journal.KeepPackets(ctx, g.recordedRooms) })
 	}
 	if !g.cfg.Env.IsSimulated() { // these concern the real machine
 		workers = append(workers,
@@ -102,7 +111,7 @@ func (g *Gateway) shutdown(ctx context.Context) (err error) {
 		exists bool
 		close  func() error
 	}{
-		// Sessions before HTTP: every client gets close_notify at once, and an encoder that
+		// Sessions before HTTP: a client gets close_notify at once, and an encoder that
 		// responds with DELETE still reaches the server.
 		{g.media != nil, g.media.Close},
 		// TURN and relayed rooms after the sessions that they carry.
@@ -115,6 +124,7 @@ func (g *Gateway) shutdown(ctx context.Context) (err error) {
 		// The logs after all sources of events, so that subscribers receive the last ones.
 		{g.roomLog != nil, noError(g.roomLog.Close)},
 		{g.http != nil, func() error { return g.shutdownHTTP(ctx) }},
+		{ran, noError(g.journal.Close)},
 		{true, noError(func() { g.features.flush(ctx) })},
 		{ran, noError(func() { g.outbox.HandOver(ctx) })},
 		{g.outbox != nil, g.outbox.Close},

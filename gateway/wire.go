@@ -22,6 +22,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/room/outbox"
 	"github.com/sluicemedia/sluice/gateway/internal/room/placement"
 	"github.com/sluicemedia/sluice/gateway/internal/room/record"
+	"github.com/sluicemedia/sluice/gateway/internal/room/restart"
 	"github.com/sluicemedia/sluice/gateway/internal/room/roomlog"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
 	"github.com/sluicemedia/sluice/internal/rtc/sfu"
@@ -58,6 +59,10 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 		return err
 	}
 	if err := cfg.markSecured(); err != nil {
+		return err
+	}
+	g.records, err = restart.OpenStore(cfg.Data, g.log)
+	if err != nil {
 		return err
 	}
 	registry := g.node.Registry
@@ -110,6 +115,7 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 		Node: g.node.ID, URL: g.url, Media: addr, Candidates: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
 		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast, Env: cfg.Env,
 		NoRedundancy: cfg.Redundancy == "off", Overloaded: func() bool { return g.health.IsOverloaded() },
+		OnPublisherChange: g.onPublisherChange(), Secret: g.records.ICESecret(), Paused: true,
 	}, g.log)
 	if err != nil {
 		return settingError("media", err)
@@ -141,6 +147,9 @@ func (g *Gateway) openRooms(context.Context) error {
 		r, _ := g.node.Registry.Room(name)
 		return r.E2EE
 	}
+	g.participants = room.NewParticipants(g.node, g.rpc, g.access.Sessions, g.sfu, g.roomLog.Hub)
+	g.muter = room.NewMuter(g.rpc, g.mutes, g.participants, g.sfu, sessions)
+	g.openJournal() // before the first event
 	g.roomRate = ratelimit.NewRooms()
 	g.rooms = room.New(room.Config{
 		Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, MaxRooms: cfg.MaxRooms, Rate: g.roomRate, Log: g.log,
@@ -149,8 +158,6 @@ func (g *Gateway) openRooms(context.Context) error {
 		Health:       func(info sfu.RoomInfo) string { return string(g.health.Verdict(info)) },
 		OnKeepRaised: func(ctx context.Context, r cluster.Room) { g.dvr.NoteRaise(ctx, r) },
 	})
-	g.participants = room.NewParticipants(g.node, g.rpc, g.access.Sessions, g.sfu, g.roomLog.Hub)
-	g.muter = room.NewMuter(g.rpc, g.mutes, g.participants, g.sfu, sessions)
 
 	archive, err := cfg.archiveWithTools(g.log)
 	if err != nil {
@@ -224,7 +231,9 @@ func (g *Gateway) onSessionEvent(e session.Event) {
 	}
 	g.uplink.OnSession(e)
 	g.features.onSession(e)
-	g.roomLog.PublishSessionEvent(e)
+	if e.Type != session.Left || !g.journal.IsSuspended(e.Session) {
+		g.roomLog.PublishSessionEvent(e)
+	}
 }
 
 // onRoomEvent passes an event of the SFU to the components that follow it.
@@ -232,12 +241,16 @@ func (g *Gateway) onRoomEvent(e sfu.Event) {
 	switch e.Type {
 	case sfu.PublicationStarted:
 		g.record.PublicationStarted(e.Room)
+	case sfu.PublicationMuted:
+		g.journal.AdmissionChanged(e.Session)
 	case sfu.RoomEnded, sfu.RoomLeft:
 		g.mutes.Forget(e.Room)
 	default:
 	}
 	g.features.onRoomEvent(e)
-	g.roomLog.PublishRoomEvent(e)
+	if e.Type != sfu.PublicationStopped || !g.journal.IsSuspended(e.Session) {
+		g.roomLog.PublishRoomEvent(e)
+	}
 }
 
 // load returns this node's report to the others.

@@ -47,6 +47,7 @@ func (g *Gateway) onTransport() func(session.TransportChange) {
 // makes to calls.
 func (g *Gateway) onLogEvent(e events.Event) {
 	g.outbox.Put(e)
+	g.journal.OnLogEvent(e)
 	g.attendance.OnLogEvent(e)
 	g.collector.OnLogEvent(e)
 }

@@ -119,8 +119,21 @@ func (m *Muter) apply(ctx context.Context, room, name, person string, change fun
 
 // MuteNew applies the stored mutes to a publisher whose media has not started yet.
 func (m *Muter) MuteNew(sessionID string, l session.Labels) {
-	person := m.personOf(l.Room, access.AdmissionOf(l).Participant())
-	m.sfu.MuteClaim(l.Room, l.Publication, sessionID, m.store.Get(l.Room, l.Publication, person))
+	m.sfu.MuteClaim(l.Room, l.Publication, sessionID, m.MutedOf(l))
+}
+
+// MutedOf returns the mutes that apply to a publisher's session.
+func (m *Muter) MutedOf(l session.Labels) sfu.Muted {
+	return m.store.Get(l.Room, l.Publication, m.personOf(l.Room, access.AdmissionOf(l).Participant()))
+}
+
+// RestoreMute applies the result of MutedOf in an earlier process. Only a temporary room needs that,
+// because the registry has the mutes of the others.
+func (m *Muter) RestoreMute(l session.Labels, muted sfu.Muted) {
+	if _, isRegistered := m.participants.node.Registry.Room(l.Room); isRegistered || muted == (sfu.Muted{}) {
+		return
+	}
+	m.store.Update(l.Room, l.Publication, m.personOf(l.Room, access.AdmissionOf(l).Participant()), func(sfu.Muted) sfu.Muted { return muted })
 }
 
 // personOf returns the person or stream key under which the store keeps a publisher's mutes, or "".

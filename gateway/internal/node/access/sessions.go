@@ -20,6 +20,9 @@ import (
 
 // Sessions ties this node's sessions and event streams to the principals that opened them.
 type Sessions struct {
+	// OnRefresh, unless nil, gets the public ID of a session that has a new token. Set it before use.
+	OnRefresh func(id string)
+
 	registry   *cluster.Node
 	policy     Policy
 	leases     *leases
@@ -96,14 +99,7 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 		Room: target.Room, Publication: target.Publication, Identity: p.Identity, Name: p.Name,
 		Token: session.Token{ID: p.TokenID, Issued: p.Issued, Expires: p.Expires}, Value: a,
 	}
-	done = func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if a.end == nil {
-			s.quotas.remove(a.quota, a)
-			a.account.Close()
-		}
-	}
+	done = func() { s.releaseUnused(a) }
 	if a.quota == (quotaKey{}) && !a.bearer.hasRoomToken() {
 		return labels, done, nil
 	}
@@ -124,6 +120,16 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 	}
 	s.quotas.add(a.quota, a)
 	return labels, done, nil
+}
+
+// releaseUnused releases what an admission holds, unless it has become a session.
+func (s *Sessions) releaseUnused(a *Admission) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a.end == nil {
+		s.quotas.remove(a.quota, a)
+		a.account.Close()
+	}
 }
 
 // Started registers a new session, which from now on ends with its credentials.
@@ -221,6 +227,9 @@ func (s *Sessions) Refresh(id, room string, p Principal) error {
 	})
 	if !known {
 		return session.ErrNotFound
+	}
+	if err == nil && s.OnRefresh != nil {
+		s.OnRefresh(id)
 	}
 	return err
 }

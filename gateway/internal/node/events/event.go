@@ -88,6 +88,7 @@ type Publication struct {
 	Name        string `json:"name,omitempty"` // display name of its publisher
 	WHEP        string `json:"whep"`           // URL for playback
 	Muted       Muted  `json:"muted"`
+	Cause       string `json:"cause,omitempty"` // why it stopped, if its node was lost
 }
 
 // Muted lists the tracks of a publication that a moderator has muted.

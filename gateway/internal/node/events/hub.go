@@ -241,6 +241,7 @@ func (h *Hub) Leave(gone func(session string) bool, cause string) {
 		l.mu.Unlock()
 		for _, p := range state.Publications {
 			if gone(p.Session) {
+				p.Cause = cause
 				h.Publish(l.room, PublicationStopped, p)
 			}
 		}

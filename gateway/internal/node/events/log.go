@@ -47,6 +47,7 @@ type roomLog struct {
 	members     map[string]*member // by participant id
 	followers   followers
 	absent      absences
+	restored    map[string]bool        // publications from Hub.Restore that have had no media since, by name
 	transient   map[*Listener]struct{} // the listeners that receive notices
 	kept        map[string]kept        // by Notice.Field
 	keptVersion uint64                 // counts the changes of kept
@@ -57,12 +58,14 @@ type roomLog struct {
 
 func newRoomLog(h *Hub, room string) *roomLog {
 	return &roomLog{
-		hub: h, room: room, life: strings.ToLower(rand.Text()[:8]), active: time.Now(),
+		hub: h, room: room, life: newLife(), active: time.Now(),
 		ring:    ring{maxEvents: h.cfg.MaxEvents, maxBytes: h.cfg.MaxBytes},
 		members: map[string]*member{}, followers: followers{}, absent: absences{}, transient: map[*Listener]struct{}{}, kept: map[string]kept{},
 		writer: fairshare.Holder{Credential: unknownWriter}, writes: map[any]*pendingWrite{}, countVersion: 1,
 	}
 }
+
+func newLife() string { return strings.ToLower(rand.Text()[:8]) }
 
 // unlock unlocks the log, passes its new events to the sink and calls the observers.
 func (l *roomLog) unlock() {
@@ -91,6 +94,11 @@ func (l *roomLog) put(t Type, data any, text json.RawMessage, history int) (Even
 			return Event{}, err
 		}
 	}
+	if p, ok := data.(Publication); ok && t == PublicationStarted {
+		if hasStarted, err := l.startRestored(p); hasStarted || err != nil {
+			return Event{}, err
+		}
+	}
 	e, err := l.record(t, data, text, history)
 	if err == nil && e.Seq > 0 {
 		l.updateOrigin(t, data)
@@ -108,11 +116,7 @@ func (l *roomLog) stopPublication(session Session) error {
 	if !in || p.value.Session != session.Session {
 		return nil
 	}
-	text, err := jsonbody.Marshal(p.value)
-	if err == nil {
-		_, err = l.put(PublicationStopped, p.value, text, 0)
-	}
-	return err
+	return l.putStopped(p.value)
 }
 
 // record is like put but does not queue the event for the sink.
@@ -134,6 +138,9 @@ func (l *roomLog) record(t Type, data any, text json.RawMessage, history int) (E
 	}
 	if p, ok := data.(Participant); ok {
 		l.trackMember(t, p.Participant)
+	}
+	if p, ok := data.(Publication); ok && t == PublicationStopped {
+		delete(l.restored, p.Publication)
 	}
 	l.observed = l.observed || t != MessageSent && t != LayerChanged && t != QualityChanged
 	l.hub.events.Add(1)

@@ -65,6 +65,22 @@ func (g *Gate) AdmitPlayback(
 	return open(r.labels)
 }
 
+// Readmit is Admit for a publisher of an earlier process. The node had the capacity for it, so only its
+// credential and the memory can refuse it.
+func (g *Gate) Readmit(saved access.SavedAdmission, labels session.Labels, open func(session.Labels) error) error {
+	labels, release, err := g.Access.Sessions.Readmit(saved, labels)
+	if err != nil {
+		return err
+	}
+	defer release()
+	account, err := g.Memory.Admit(memory.Owner{Holder: saved.Holder, Room: labels.Room}, memory.Sessions, publisherSize)
+	if err != nil {
+		return err
+	}
+	access.AdmissionOf(labels).Charge(account)
+	return open(labels)
+}
+
 // reservation is what an admitted caller holds until its session counts instead.
 type reservation struct {
 	labels                                 session.Labels

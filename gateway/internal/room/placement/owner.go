@@ -97,6 +97,14 @@ func NewOwner(cfg OwnerConfig) *Owner {
 // Rooms returns the rooms that the registry assigns to this node, sorted by name.
 func (o *Owner) Rooms() []cluster.Owner { return o.owned.list() }
 
+// Reconcile claims rooms that have got local publishers without placement, or offers those to the
+// rooms' owners. It does not block.
+func (o *Owner) Reconcile(rooms []string) {
+	for _, name := range rooms {
+		o.changed.Add(name)
+	}
+}
+
 // Collect is a metrics.Source.
 func (o *Owner) Collect(out metrics.Sink) {
 	metrics.Gauge(out, "sluice_cluster_rooms_owned", "Rooms that this node owns.", len(o.Rooms()))
