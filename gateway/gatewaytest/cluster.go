@@ -41,6 +41,8 @@ type Cluster struct {
 // ClusterOptions configures StartCluster.
 type ClusterOptions struct {
 	Nodes int // number of initial nodes; 0 means 3
+	// Standalone starts one node without the settings of a cluster.
+	Standalone bool
 	// Lab puts every node into a namespace. Otherwise each node has its own loopback
 	// address.
 	Lab bool
@@ -88,7 +90,9 @@ const (
 // is ready for sessions and, unless the API needs a token, knows all voters.
 func StartCluster(t testing.TB, o ClusterOptions) *Cluster {
 	t.Helper()
-	if o.Nodes == 0 {
+	if o.Standalone {
+		o.Nodes = 1
+	} else if o.Nodes == 0 {
 		o.Nodes = 3
 	}
 	c := &Cluster{t: t, o: o, program: o.Program}
@@ -168,7 +172,9 @@ func (n *Member) flags() []string {
 		"serve", "--open", "--log-format", "text", "--node", n.Name, "--data", n.Data,
 		"--http", n.host + ":8080", "--media", n.host + ":8189", "--admin", n.Admin, "--turn", "off",
 		"--url", n.c.Balancer.URL,
-		"--cluster", n.meshAddress(), "--join", strings.Join(join, ","), "--bootstrap-expect", fmt.Sprint(n.c.o.Nodes),
+	}
+	if !n.c.o.Standalone {
+		flags = append(flags, "--cluster", n.meshAddress(), "--join", strings.Join(join, ","), "--bootstrap-expect", fmt.Sprint(n.c.o.Nodes))
 	}
 	if !n.c.o.Proxied {
 		flags = append(flags, "--node-url", n.URL)

@@ -55,9 +55,14 @@ func serveGuidePlayer(t *testing.T, endpoint string, scripts ...string) string {
 		t.Fatal(err)
 	}
 	page := regexp.MustCompile("(?s)```html\n(.*?)```").FindSubmatch(guide)[1]
+	return servePage(t, strings.Replace(string(page), "https://sluice.example.org/whep/show", endpoint, 1)+watchGaps+strings.Join(scripts, ""))
+}
+
+func servePage(t *testing.T, html string) (url string) {
+	t.Helper()
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_, _ = io.WriteString(w, strings.Replace(string(page), "https://sluice.example.org/whep/show", endpoint, 1)+watchGaps+strings.Join(scripts, ""))
+		_, _ = io.WriteString(w, html)
 	}))
 	t.Cleanup(site.Close)
 	return site.URL
