@@ -124,7 +124,7 @@ func (g *Gateway) shutdown(ctx context.Context) (err error) {
 		// The logs after all sources of events, so that subscribers receive the last ones.
 		{g.roomLog != nil, noError(g.roomLog.Close)},
 		{g.http != nil, func() error { return g.shutdownHTTP(ctx) }},
-		{ran, noError(g.journal.Close)},
+		{g.journal != nil, noError(g.journal.Close)},
 		{true, noError(func() { g.features.flush(ctx) })},
 		{ran, noError(func() { g.outbox.HandOver(ctx) })},
 		{g.outbox != nil, g.outbox.Close},

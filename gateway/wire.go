@@ -115,7 +115,8 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 		Node: g.node.ID, URL: g.url, Media: addr, Candidates: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
 		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast, Env: cfg.Env,
 		NoRedundancy: cfg.Redundancy == "off", Overloaded: func() bool { return g.health.IsOverloaded() },
-		OnPublisherChange: g.onPublisherChange(), Secret: g.records.ICESecret(), Paused: true,
+		OnPublisherChange: g.onPublisherChange(), OnPublisherEnd: func(s *session.Session) { g.journal.PublisherEnded(s) },
+		Secret: g.records.ICESecret(), Paused: true,
 	}, g.log)
 	if err != nil {
 		return settingError("media", err)
@@ -240,7 +241,11 @@ func (g *Gateway) onSessionEvent(e session.Event) {
 func (g *Gateway) onRoomEvent(e sfu.Event) {
 	switch e.Type {
 	case sfu.PublicationStarted:
-		g.record.PublicationStarted(e.Room)
+		if g.journal.IsResumed(e.Session) {
+			g.record.PublicationResumed(e.Room)
+		} else {
+			g.record.PublicationStarted(e.Room)
+		}
 	case sfu.PublicationMuted:
 		g.journal.AdmissionChanged(e.Session)
 	case sfu.RoomEnded, sfu.RoomLeft:

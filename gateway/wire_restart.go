@@ -28,6 +28,7 @@ func (g *Gateway) onPublisherChange() func(*session.Session) {
 func (g *Gateway) openJournal() {
 	g.journal = restart.NewJournal(restart.Config{
 		Store: g.records, Clustered: g.node.Clustered(), Table: g.media.Sessions, Access: g.access.Sessions, Muter: g.muter, Hub: g.roomLog.Hub, Log: g.log,
+		Unrecorded: func() []string { return g.record.Stopped().List() },
 		SyncEvents: func(ctx context.Context) {
 			if g.outbox.Local == nil {
 				return
@@ -43,7 +44,7 @@ func (g *Gateway) openJournal() {
 // resume continues the WHIP sessions of the earlier process.
 func (g *Gateway) resume() {
 	rooms := g.journal.Resume(restart.Resumer{
-		IsLocal: g.node.IsLocalSession, Gate: g.gate(),
+		IsLocal: g.node.IsLocalSession, Gate: g.gate(), KeepUnrecorded: g.record.Stopped().Restore,
 		Open: func(r session.Resumption) (*session.Session, error) {
 			defer g.collector.ExpectClient(r.Labels, r.Remote, r.Request.Agent, nil)()
 			return g.whip.Resume(r)
@@ -61,7 +62,7 @@ func (g *Gateway) runJournal(ctx context.Context) {
 	if g.node.Clustered() {
 		select {
 		case <-g.node.Registry.Ready():
-			g.resume()
+			g.resume() //nolint:contextcheck // the sessions outlive this worker
 		case <-ctx.Done():
 			return
 		}

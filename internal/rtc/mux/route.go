@@ -57,6 +57,7 @@ type Route struct {
 	ignoresChecks       atomic.Bool
 	SuppressCloseNotify bool   // set it before the first Add
 	OnMove              func() // likewise; if not nil, it is called when Pair changes, and must not block
+	SkipsBacklog        bool   // likewise; media is dropped if it was in the socket before Mux.Run
 	isResumed           bool
 	mu                  sync.Mutex // guards the fields below; taken before Mux.mu
 	generations         []*Generation
@@ -201,6 +202,8 @@ func (r *Route) HandleDatagram(b []byte, from netip.AddrPort) {
 	if IsDTLS(b) {
 		r.observer.ReceivedDTLS(b)
 		taken = r.isResumed || r.mux.Publishers.Push(b, from)
+	} else if r.SkipsBacklog && r.mux.reading.isBacklog() {
+		taken = false
 	} else if media := r.media.Load(); media != nil {
 		taken = (*media).ReceiveMedia(b, now, r.mux.reading.isBusy(now))
 	}

@@ -317,6 +317,9 @@ func (s *Session) end(c diagnosis.Cause) {
 // the Table.
 func (s *Session) finish(c diagnosis.Cause) {
 	defer s.t.finished(s)
+	if s.saving != nil && !s.IsSuspended() {
+		s.t.cfg.OnPublisherEnd(s)
+	}
 	s.t.noteTransport(s.id, s.transport.Usage().Transport)
 	if v := s.viewerTransport(); v != nil && !isPeerGone(c) {
 		v.Revoke()

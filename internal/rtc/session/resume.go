@@ -33,7 +33,7 @@ type Saved struct {
 type Resumption struct {
 	Saved
 	Progress transport.Progress
-	Cached   [][]byte // from Session.ReadCache; may be nil
+	Cached   transport.Cached
 	Reserve  transport.Reserver
 }
 

@@ -71,6 +71,9 @@ type Config struct {
 	// OnPublisherChange, if not nil, is called when the result of a session's Save may have changed. It
 	// must neither block nor call the session.
 	OnPublisherChange func(*Session)
+	// OnPublisherEnd must be set with OnPublisherChange. It is called when such a session has ended
+	// without being suspended, before its peer is told. It may wait for the disk.
+	OnPublisherEnd func(*Session)
 	// Secret lets the Table tell the viewers of an earlier one with the same secret that they are
 	// disconnected. It may be nil.
 	Secret []byte

@@ -47,9 +47,9 @@ func (r *CacheReader) Read() (list [][]byte, replaces bool) {
 
 func (r *CacheReader) marshal(p *packet.Packet, number uint16) ([]byte, error) {
 	cfg := &r.track.cfg
-	out := rtp.Packet{Payload: p.Payload, Header: rtp.Header{
-		Version: 2, Marker: p.Marker, PayloadType: r.payloadType, SSRC: cfg.SSRC, SequenceNumber: number, Timestamp: p.Timestamp,
-	}}
+	out := rtp.Packet{
+		Version: 2, Marker: p.Marker, PayloadType: r.payloadType, SSRC: cfg.SSRC, SequenceNumber: number, Timestamp: p.Timestamp, Payload: p.Payload,
+	}
 	for id, kind := range cfg.Extensions {
 		if value := p.Extension(kind); value != nil {
 			out.Extension = true

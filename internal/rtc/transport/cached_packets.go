@@ -15,10 +15,19 @@ const (
 	// maxCacheGap is how many packets may be missing between those of the two processes. They are
 	// requested like lost ones.
 	maxCacheGap = 512
+	// maxBacklog is the longest downtime after which the waiting packets are used. They arrive all at
+	// once, so more would overflow the queues, and shift a recording's sound against its picture.
+	maxBacklog = 2 * time.Second
 	// idleTimeout limits the wait for queued packets, which are checked every idlePoll.
 	idleTimeout = 100 * time.Millisecond
 	idlePoll    = time.Millisecond
 )
+
+// Cached is what an earlier process has collected from ReadCache. It may be zero.
+type Cached struct {
+	Packets [][]byte
+	Read    time.Time // when the last of them was
+}
 
 // CacheUpdate is a change of a track's RTP packets since its last keyframe.
 type CacheUpdate struct {

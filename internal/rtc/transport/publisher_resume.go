@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/pion/dtls/v3"
 
@@ -26,7 +27,7 @@ var (
 type Resumption struct {
 	State    PublisherState
 	Progress Progress
-	Cached   [][]byte // from Publisher.ReadCache; may be nil
+	Cached   Cached
 	Reserve  Reserver
 }
 
@@ -74,10 +75,14 @@ func (g *PublisherGroup) Resume(o *negotiate.Offer, params PublisherParams, r Re
 	p.media.positions = slices.Clone(r.Progress.Positions)
 	p.in.setExtensions(plan.Extensions, plan.TWCC)
 	p.in.resume(state)
-	p.in.earlier = groupBySSRC(r.Cached)
+	isLate := min(time.Since(r.Progress.Heard), time.Since(r.Cached.Read)) > maxBacklog
+	if !isLate {
+		p.in.earlier = groupBySSRC(r.Cached.Packets)
+	}
 
 	pipe := mux.NewPipe(g.cfg.Mux, 1, func(b []byte, _ netip.AddrPort) (int, error) { return p.route.Send(b) })
 	p.route = p.newRoute(alertObserver{p.diag, pipe, state.Pair.Remote}, state.SuppressCloseNotify)
+	p.route.SkipsBacklog = isLate
 	p.resumed, err = g.resumeLink(r, pipe, p.route)
 	if err != nil {
 		return nil, err

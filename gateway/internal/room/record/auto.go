@@ -40,6 +40,7 @@ type autoRecorder struct {
 	retry *workset.Set // rooms to check after autoRetryInterval
 
 	waiters chan waiter
+	stopped StoppedRooms
 
 	mu      sync.Mutex           // guards started
 	started map[string]time.Time // by room: the first start of a publication since its last check
@@ -67,9 +68,12 @@ func newAutoRecorder(cfg Config, requests *Requests, shares func() bool) *autoRe
 func (a *autoRecorder) apply(c cluster.Change) {
 	switch {
 	case c.Room != nil && c.Room.Record != (c.Before != nil && c.Before.Record):
+		a.stopped.remove(c.Room.Name)
 		a.due.Add(c.Room.Name)
 	case c.Kind == cluster.OwnerChanged && c.Owner.Node == a.node.ID:
 		a.due.Add(c.Owner.Room)
+	case c.Room == nil && c.Before != nil:
+		a.stopped.remove(c.Before.Name)
 	}
 }
 
@@ -102,6 +106,10 @@ func (a *autoRecorder) recordingEnded(m recording.Manifest) {
 		a.due.Add(m.Room)
 	case recorder.Disk:
 		a.retry.Add(m.Room)
+	case recorder.Stopped:
+		if settings, _ := a.node.Registry.Room(m.Room); settings.Record {
+			a.stopped.add(m.Room, false)
+		}
 	default:
 	}
 }
@@ -194,7 +202,7 @@ func (a *autoRecorder) reconcile(ctx context.Context, room string) error {
 		}
 		return nil
 	}
-	if !settings.Record || !a.node.Owns(room) {
+	if !settings.Record || !a.node.Owns(room) || a.stopped.hasRestored(room) {
 		return nil
 	}
 	_, err := a.archive.StartLate(recording.Options{Room: room, Auto: true, Share: a.shares()}, delay)

@@ -121,7 +121,16 @@ func (s *Service) Apply(c cluster.Change) {
 
 // PublicationStarted starts the room's automatic or interrupted recording, if it has one.
 // It does not block.
-func (s *Service) PublicationStarted(room string) { s.auto.publicationStarted(room) }
+func (s *Service) PublicationStarted(room string) {
+	s.auto.stopped.remove(room)
+	s.auto.publicationStarted(room)
+}
+
+// PublicationResumed is PublicationStarted for a publisher of an earlier process.
+func (s *Service) PublicationResumed(room string) { s.auto.publicationStarted(room) }
+
+// Stopped returns the rooms whose automatic recording a client has stopped.
+func (s *Service) Stopped() *StoppedRooms { return &s.auto.stopped }
 
 // AwaitRecorders returns once the room's recordings receive its live tracks, or when ctx is done.
 // If a publication has just started, that includes the automatic recording that it causes.

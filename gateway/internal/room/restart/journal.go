@@ -41,6 +41,8 @@ type Config struct {
 	Access    *access.Sessions
 	Muter     *room.Muter
 	Hub       *events.Hub
+	// Unrecorded returns the rooms whose automatic recording a client has stopped.
+	Unrecorded func() []string
 	// SyncEvents returns once the events so far are safe from a crash, or that has failed.
 	SyncEvents func(context.Context)
 	Log        *slog.Logger
@@ -59,16 +61,18 @@ type Journal struct {
 	previous     heartbeat      // of the earlier process, until Resume
 	savedRooms   map[string]bool
 
-	mu       sync.Mutex        // guards sessions
-	sessions map[string]*entry // by public ID
+	mu       sync.Mutex // guards the fields below, whose keys are public IDs
+	sessions map[string]*entry
+	resumed  map[string]bool
 }
 
-// entry is a WHIP session. Journal.writing guards its fields, except session.
+// entry is a WHIP session. Journal.writing guards its fields, except the first two.
 type entry struct {
 	session *session.Session
-	ranges  uint32 // see sessionRecord.Ranges
-	isSaved bool   // its record is on disk
-	hasData bool   // it has data channels, so it cannot be resumed
+	file    sync.Mutex // held while its record is written or removed
+	ranges  uint32     // see sessionRecord.Ranges
+	isSaved bool       // its record is on disk
+	hasData bool       // it has data channels, so it cannot be resumed
 
 	packetFiles map[string]bool
 }
@@ -82,7 +86,7 @@ func newEntry(s *session.Session, ranges uint32) *entry {
 func NewJournal(cfg Config) *Journal {
 	j := &Journal{
 		cfg: cfg, changedSessions: workset.New(), changedRooms: workset.New(),
-		warnings: rate.Sometimes{Interval: time.Minute}, savedRooms: map[string]bool{}, sessions: map[string]*entry{},
+		warnings: rate.Sometimes{Interval: time.Minute}, savedRooms: map[string]bool{}, sessions: map[string]*entry{}, resumed: map[string]bool{},
 	}
 	_ = cfg.Store.read(heartbeatFile, &j.previous) // without it, no session is resumed
 	j.restoreRooms()
@@ -99,6 +103,17 @@ func (j *Journal) PublisherChanged(s *session.Session) {
 	}
 	j.mu.Unlock()
 	j.changedSessions.Add(id)
+}
+
+// PublisherEnded is session.Config.OnPublisherEnd. It removes the record at once, so that no session
+// is resumed after its client or a webhook has been told of its end.
+func (j *Journal) PublisherEnded(s *session.Session) {
+	id := session.PublicID(s.ID())
+	if e := j.entry(id); e != nil {
+		e.file.Lock()
+		defer e.file.Unlock()
+		j.warn(j.cfg.Store.remove(sessionFile(id)))
+	}
 }
 
 // AdmissionChanged notes a change of a session's token or mute. It does not block.
@@ -168,7 +183,7 @@ func (j *Journal) write(ctx context.Context, isDue bool) (took time.Duration, ha
 	start := time.Now()
 	changed := j.changedSessions.Take()
 	if isDue || len(changed) > 0 {
-		j.writeSessions(changed, false)
+		j.warn(j.writeSessions(changed, false))
 	}
 	rooms := j.snapshotRooms(j.changedRooms.Take())
 	took = time.Since(start)
@@ -181,8 +196,17 @@ func (j *Journal) write(ctx context.Context, isDue bool) (took time.Duration, ha
 }
 
 // writeSessions writes the records of the changed sessions and of those that lack one, and then the heartbeat.
-func (j *Journal) writeSessions(changed map[string]struct{}, hasStopped bool) {
-	beat := heartbeat{Sessions: map[string]transport.Progress{}, Stopped: hasStopped}
+// It returns the error of that last write.
+func (j *Journal) writeSessions(changed map[string]struct{}, hasStopped bool) error {
+	if j.cfg.Store.recreate() {
+		for _, e := range j.entries() {
+			e.isSaved = false
+		}
+		for name := range j.savedRooms {
+			j.changedRooms.Add(name)
+		}
+	}
+	beat := heartbeat{Sessions: map[string]transport.Progress{}, Unrecorded: j.cfg.Unrecorded(), Stopped: hasStopped}
 	for id, e := range j.entries() {
 		if _, isChanged := changed[id]; isChanged || !e.isSaved {
 			j.warn(j.writeSession(id, e))
@@ -191,11 +215,13 @@ func (j *Journal) writeSessions(changed map[string]struct{}, hasStopped bool) {
 			beat.Sessions[id] = e.session.Progress()
 		}
 	}
-	j.warn(j.cfg.Store.write(heartbeatFile, beat))
+	return j.cfg.Store.write(heartbeatFile, beat)
 }
 
 // writeSession writes a session's record, or removes it if the session cannot be saved.
 func (j *Journal) writeSession(id string, e *entry) error {
+	e.file.Lock()
+	defer e.file.Unlock()
 	saved, isLive := e.session.Save()
 	admission, isAdmitted := j.cfg.Access.Save(id, saved.Labels)
 	if e.session.IsSuspended() {
@@ -253,7 +279,8 @@ func (j *Journal) warn(err error) {
 	}
 }
 
-// Suspend makes the session table leave the saved sessions to the next process when it closes.
+// Suspend makes the session table leave the saved sessions to the next process when it closes, unless
+// that would not find them.
 func (j *Journal) Suspend() {
 	j.writing.Lock()
 	defer j.writing.Unlock()
@@ -261,7 +288,10 @@ func (j *Journal) Suspend() {
 		return
 	}
 	j.isSuspending = true
-	j.writeSessions(j.changedSessions.Take(), false)
+	if err := j.writeSessions(j.changedSessions.Take(), false); err != nil {
+		j.cfg.Log.Warn("sessions are closed, because they cannot be saved", "err", err)
+		return
+	}
 	for _, e := range j.entries() {
 		if e.isSaved && !e.hasData {
 			e.session.Suspend(len(e.packetFiles) > 0)
@@ -279,16 +309,16 @@ func (j *Journal) IsSuspended(publicID string) bool {
 func (j *Journal) Close() {
 	j.writing.Lock()
 	defer j.writing.Unlock()
-	if !j.isWritable {
-		return
-	}
-	j.isWritable = false
 	rooms := j.changedRooms.Take()
 	for name := range j.savedRooms {
 		rooms[name] = struct{}{} // for its last event number
 	}
 	j.writeRooms(j.snapshotRooms(rooms))
-	j.writeSessions(j.changedSessions.Take(), true)
+	if !j.isWritable { // a start that failed may have used event numbers, but has left the sessions alone
+		return
+	}
+	j.isWritable = false
+	j.warn(j.writeSessions(j.changedSessions.Take(), true))
 	for id, e := range j.entries() {
 		if e.session.IsSuspended() {
 			j.writePackets(id, e, e.session.ReadCache())

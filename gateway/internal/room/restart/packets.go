@@ -66,7 +66,7 @@ func (s *Store) writePackets(name string, u transport.CacheUpdate) error {
 			return err
 		}
 	}
-	f, err := os.OpenFile(filepath.Join(s.dir, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	f, err := os.OpenFile(filepath.Join(s.dir, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600) //nolint:gosec // a file of the store
 	if err != nil {
 		return err
 	}
@@ -74,22 +74,27 @@ func (s *Store) writePackets(name string, u transport.CacheUpdate) error {
 }
 
 // takePackets removes the files of writePackets, and returns their packets by the sessions' public IDs.
-func (s *Store) takePackets() (packets map[string][][]byte, err error) {
-	packets = map[string][][]byte{}
+func (s *Store) takePackets() (sessions map[string]transport.Cached, err error) {
+	sessions = map[string]transport.Cached{}
 	files, _ := os.ReadDir(s.dir) // OpenStore has reported a missing directory
 	for _, f := range files {
 		if stream, ok := strings.CutPrefix(f.Name(), packetsPrefix); ok {
 			id, _, _ := strings.CutLast(stream, "-")
-			packets[id] = append(packets[id], readPackets(filepath.Join(s.dir, f.Name()))...)
+			cached := sessions[id]
+			cached.Packets = append(cached.Packets, readPackets(filepath.Join(s.dir, f.Name()))...)
+			if info, err := f.Info(); err == nil && info.ModTime().After(cached.Read) {
+				cached.Read = info.ModTime()
+			}
+			sessions[id] = cached
 			err = errors.Join(err, s.remove(f.Name()))
 		}
 	}
-	return packets, err
+	return sessions, err
 }
 
 // readPackets returns a file's packets up to the first damage, such as a line that a crash has cut.
 func readPackets(path string) (packets [][]byte) {
-	f, err := os.Open(path)
+	f, err := os.Open(path) //nolint:gosec // a file of the store
 	if err != nil {
 		return nil
 	}

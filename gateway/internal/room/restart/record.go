@@ -39,7 +39,8 @@ type sessionRecord struct {
 // heartbeat is rewritten while the node has WHIP sessions.
 type heartbeat struct {
 	// Sessions has the progress by public ID. The record of any other session is obsolete.
-	Sessions map[string]transport.Progress `json:"sessions"`
+	Sessions   map[string]transport.Progress `json:"sessions"`
+	Unrecorded []string                      `json:"unrecorded"` // see Config.Unrecorded
 	// Stopped is set by an orderly stop, after which the rooms' records have the last event numbers.
 	Stopped bool `json:"stopped"`
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/rtc/diagnosis"
 	"github.com/sluicemedia/sluice/internal/rtc/session"
+	"github.com/sluicemedia/sluice/internal/rtc/transport"
 )
 
 var (
@@ -21,6 +22,8 @@ type Resumer struct {
 	IsLocal func(sessionID string) bool // reports whether a session's ID has this node's name
 	Gate    *gate.Gate
 	Open    func(session.Resumption) (*session.Session, error) // see whip.Endpoint.Resume
+	// KeepUnrecorded gets each result of Config.Unrecorded in the earlier process.
+	KeepUnrecorded func(room string)
 }
 
 func (j *Journal) restoreRooms() {
@@ -45,7 +48,9 @@ func (j *Journal) restoreRooms() {
 func (j *Journal) Resume(r Resumer) (rooms []string) {
 	j.writing.Lock()
 	defer j.writing.Unlock()
-	resumed := map[string]bool{}
+	for _, room := range j.previous.Unrecorded {
+		r.KeepUnrecorded(room)
+	}
 	packets, err := j.cfg.Store.takePackets()
 	j.warn(err)
 	for name, record := range readAll[sessionRecord](j.cfg.Store, sessionPrefix, j.cfg.Log) {
@@ -58,11 +63,10 @@ func (j *Journal) Resume(r Resumer) (rooms []string) {
 			continue
 		}
 		log.Info("session resumed")
-		resumed[id] = true
 		rooms = append(rooms, labels.Room)
 	}
 	if !j.cfg.Clustered {
-		j.cfg.Hub.Leave(func(id string) bool { return !resumed[id] }, string(diagnosis.CauseNodeLost))
+		j.cfg.Hub.Leave(func(id string) bool { return !j.IsResumed(id) }, string(diagnosis.CauseNodeLost))
 	}
 	j.previous = heartbeat{}
 	j.isWritable = true
@@ -70,7 +74,7 @@ func (j *Journal) Resume(r Resumer) (rooms []string) {
 }
 
 // resume opens one session. If that fails while its client may still be waiting, it tells the client.
-func (j *Journal) resume(r Resumer, id string, record sessionRecord, packets [][]byte) error {
+func (j *Journal) resume(r Resumer, id string, record sessionRecord, packets transport.Cached) error {
 	progress, isCurrent := j.previous.Sessions[id]
 	switch {
 	case !isCurrent:
@@ -90,6 +94,7 @@ func (j *Journal) resume(r Resumer, id string, record sessionRecord, packets [][
 	err := r.Gate.Readmit(record.Admission, record.Session.Labels, func(labels session.Labels) error {
 		resumption.Labels = labels
 		j.cfg.Muter.RestoreMute(labels, record.Muted)
+		j.setResumed(id, true) // before its first event
 		s, err := r.Open(resumption)
 		if err == nil {
 			j.mu.Lock()
@@ -99,7 +104,21 @@ func (j *Journal) resume(r Resumer, id string, record sessionRecord, packets [][
 		return err
 	})
 	if err != nil {
+		j.setResumed(id, false)
 		return errors.Join(err, j.cfg.Table.EndPublisher(resumption))
 	}
 	return nil
+}
+
+// IsResumed reports whether a session is from an earlier process.
+func (j *Journal) IsResumed(publicID string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.resumed[publicID]
+}
+
+func (j *Journal) setResumed(publicID string, isResumed bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.resumed[publicID] = isResumed
 }

@@ -57,7 +57,7 @@ func OpenStore(dataDir string, log *slog.Logger) (*Store, error) {
 	isValid := err == nil && json.Unmarshal(text, &s.state) == nil && len(s.state.RecordKey) == keySize && len(s.state.ICEKey) == keySize
 	if !isValid {
 		s.state = nodeState{RecordKey: randomKey(), ICEKey: randomKey()}
-		if err := errors.Join(os.MkdirAll(s.dir, 0o700), s.writeState(s.state)); err != nil {
+		if err := s.create(); err != nil {
 			log.Warn("sessions cannot be resumed after a restart", "err", err)
 		}
 	}
@@ -67,6 +67,21 @@ func OpenStore(dataDir string, log *slog.Logger) (*Store, error) {
 	}
 	s.aead, err = cipher.NewGCMWithRandomNonce(block)
 	return s, err
+}
+
+func (s *Store) create() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := os.Mkdir(s.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return s.writeState(s.state)
+}
+
+// recreate creates the store again if it has been deleted, or could not be written. It reports whether it has.
+func (s *Store) recreate() bool {
+	_, err := os.Stat(filepath.Join(s.dir, nodeFile))
+	return errors.Is(err, fs.ErrNotExist) && s.create() == nil
 }
 
 func randomKey() []byte {
@@ -125,7 +140,8 @@ func (s *Store) write(name string, record any) error {
 		return err
 	}
 	path := filepath.Join(s.dir, name)
-	if err := os.WriteFile(path+atomicfile.TempSuffix, s.aead.Seal(nil, nil, text, []byte(name)), 0o600); err != nil {
+	sealed := s.aead.Seal(nil, nil, text, []byte(name)) //nolint:gosec // it chooses a random nonce
+	if err := os.WriteFile(path+atomicfile.TempSuffix, sealed, 0o600); err != nil {
 		return errors.Join(err, s.remove(name+atomicfile.TempSuffix))
 	}
 	return osfile.Rename(path+atomicfile.TempSuffix, path)

@@ -70,8 +70,8 @@ func TestPacketsSurviveACutLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"key delta", ""} {
-		if packets, err := s.takePackets(); err != nil || string(bytes.Join(packets["node-1.abc"], []byte(" "))) != want {
-			t.Errorf("got %q, %v, want %q", packets, err, want)
+		if packets, err := s.takePackets(); err != nil || string(bytes.Join(packets["node-1.abc"].Packets, []byte(" "))) != want {
+			t.Errorf("got %v, %v, want %q", packets, err, want)
 		}
 	}
 }

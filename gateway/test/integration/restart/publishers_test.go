@@ -17,7 +17,9 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/gateway/internal/room/restart"
 	"github.com/sluicemedia/sluice/gateway/test/fixture"
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
@@ -35,6 +37,7 @@ func forEachEnd(t *testing.T, test func(t *testing.T, end func(*machine))) {
 func TestPublisherResumes(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t)
 		obs := startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/show"})
 		m.awaitLive("show")
@@ -69,6 +72,7 @@ func TestPublisherResumes(t *testing.T) {
 func TestSimulcastResumes(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t)
 		startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/show", Layers: []func(int) []byte{video(t), video(t), video(t)}})
 		m.awaitLive("show")
@@ -83,6 +87,7 @@ func TestSimulcastResumes(t *testing.T) {
 func TestNothingResumesAfterTheConsentTimeout(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t)
 		startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/show"})
 		m.awaitLive("show")
@@ -99,6 +104,7 @@ func TestNothingResumesAfterTheConsentTimeout(t *testing.T) {
 func TestResumedPublisherHasGone(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t)
 		encoders := []*gatewaytest.OBS{startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/gone"}), startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/back"})}
 		m.awaitLive("back")
@@ -142,6 +148,7 @@ func TestWithdrawnCredentialDoesNotResume(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			forEachEnd(t, func(t *testing.T, end func(*machine)) {
+				t.Helper()
 				m := startMachine(t, fixture.WithKeys(t))
 				obs := startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/demo", Token: tt.token(t)})
 				m.awaitLive("demo")
@@ -191,9 +198,63 @@ func TestBadRecordLosesOnlyItsSession(t *testing.T) {
 	}
 }
 
+func TestEndedSessionDoesNotResume(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		m := startMachine(t)
+		for _, room := range []string{"busy", "show"} {
+			startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/" + room})
+			m.awaitLive(room)
+		}
+		for _, room := range []string{"busy", "show"} { // the second ends while the journal pauses
+			fixture.RequestOK(t, m.Node.Node, http.MethodDelete, "/v1/rooms/"+room, "")
+		}
+		m.restart((*machine).kill, 0)
+		if sessions := m.SessionIDs("publisher"); len(sessions) > 0 {
+			t.Errorf("got the sessions %q, want none", sessions)
+		}
+	})
+}
+
+func TestDeletedRecordsAreWrittenAgain(t *testing.T) {
+	t.Parallel()
+	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
+		m := startMachine(t)
+		startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/show"})
+		m.awaitLive("show")
+		if err := os.RemoveAll(filepath.Join(m.cfg.Data, restart.Dir)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		m.restart(end, 0)
+		m.wantPicture("show")
+		m.wantStory("show", "publication.", "started")
+	})
+}
+
+func TestNodeThatCannotSaveClosesSessions(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		m := startMachine(t)
+		obs := startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/show"})
+		m.awaitLive("show")
+		if err := os.MkdirAll(filepath.Join(m.cfg.Data, restart.Dir, "heartbeat"+atomicfile.TempSuffix, "obstacle"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		m.restart((*machine).stop, 0)
+		m.awaitLive("show")
+		if report := obs.Report(); report.Sessions != 2 {
+			t.Errorf("got %+v, want a second session", report)
+		}
+	})
+}
+
 func TestMuteOfTemporaryRoomOutlastsRestart(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t)
 		startOBS(t, gatewaytest.OBSOptions{URL: baseURL + "/whip/show"})
 		m.awaitLive("show")

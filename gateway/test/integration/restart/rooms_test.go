@@ -3,6 +3,7 @@
 package restart_test
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"testing"
@@ -12,11 +13,13 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/gateway/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 func TestLockedRoomRemembersItsParticipants(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t, fixture.WithKeys(t))
 		m.CreateRoom(t, "all-admin-key", fixture.DemoRoomJSON)
 		token := func(identity string) string {
@@ -53,11 +56,23 @@ func TestCrashEndsTheViewersSessions(t *testing.T) {
 	})
 }
 
+// publishStorable publishes video that can be recorded, with the marks of fixture.FrameNumbers.
+func (m *machine) publishStorable(room string) *gatewaytest.OBS {
+	m.t.Helper()
+	frames := recordingtest.FakeVideo("H264", recordingtest.Small).Frames
+	obs := startOBS(m.t, gatewaytest.OBSOptions{URL: baseURL + "/whip/" + room, Video: func(n int) []byte {
+		return fmt.Appendf(slices.Clone(frames[n%len(frames)]), "<frame %d>", n)
+	}})
+	m.awaitLive(room)
+	return obs
+}
+
 func TestRequestedRecordingContinues(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t)
-		fixture.HLSPublish(t, m.Node, "show", "", fixture.HLSVideo())
+		m.publishStorable("show")
 		first := fixture.Decode[struct{ ID string }](t, m.DoJSON(t, http.MethodPost, "/v1/rooms/show/recordings", "", "{}"))
 		time.Sleep(3 * time.Second)
 		m.restart(end, time.Second)
@@ -71,9 +86,10 @@ func TestRequestedRecordingContinues(t *testing.T) {
 func TestDVRContinues(t *testing.T) {
 	t.Parallel()
 	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
 		m := startMachine(t, fixture.WithDVR)
 		m.CreateRoom(t, "", `{"name":"demo","hls":true,"dvr":{}}`)
-		fixture.HLSPublish(t, m.Node, "demo", "", fixture.NumberedVideo(0))
+		m.publishStorable("demo")
 		time.Sleep(20 * time.Second)
 		m.restart(end, 2*time.Second)
 		time.Sleep(20 * time.Second)
@@ -87,5 +103,29 @@ func TestDVRContinues(t *testing.T) {
 				t.Errorf("frame %d is not among %v", want, stored)
 			}
 		}
+	})
+}
+
+func TestStoppedRecordingStaysStopped(t *testing.T) {
+	t.Parallel()
+	forEachEnd(t, func(t *testing.T, end func(*machine)) {
+		t.Helper()
+		m := startMachine(t)
+		m.CreateRoom(t, "", `{"name":"demo","record":"auto"}`)
+		recordings := fixture.RecordingClient{T: t, Node: m.Node}
+		obs := m.publishStorable("demo")
+		time.Sleep(3 * time.Second)
+		recordings.Do(http.StatusOK, http.MethodPost, "/v1/recordings/"+recordings.Page("").Items[0].ID+"/stop", "")
+		time.Sleep(3 * time.Second)
+		for range 2 {
+			m.restart(end, time.Second)
+			m.awaitLive("demo")
+		}
+		m.wantStory("demo", "recording.started", "")
+		if err := obs.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		m.publishStorable("demo")
+		m.wantStory("demo", "recording.started", "", "")
 	})
 }
