@@ -150,7 +150,7 @@ func TestNodeIDIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"analytics.db", "dvr", "node-id", "recordings", "registry"}
+	want := []string{"analytics.db", "dvr", "node-id", "recordings", "registry", "sessions"}
 	if !slices.EqualFunc(entries, want, func(e os.DirEntry, name string) bool { return e.Name() == name }) {
 		t.Errorf("the data directory holds %v, want %v", entries, want)
 	}

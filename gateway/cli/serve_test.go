@@ -37,6 +37,9 @@ func TestSystemdNotifications(t *testing.T) {
 				buf := make([]byte, 256)
 				_ = systemd.SetReadDeadline(time.Now().Add(testwait.HangGuard))
 				n, err := systemd.Read(buf)
+				for err == nil && strings.HasPrefix(string(buf[:n]), "FDSTORE=") { // package systemd tests these
+					n, err = systemd.Read(buf)
+				}
 				if got, _, _ := strings.Cut(string(buf[:n]), "\n"); err != nil || got != want {
 					t.Errorf("got %q, %v, want %q", got, err, want)
 				}
