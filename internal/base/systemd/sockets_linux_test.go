@@ -19,7 +19,9 @@ type manager struct {
 	t      *testing.T
 	socket string
 	synced chan struct{}
-	held   map[string]*os.File // read after sync
+
+	mu   sync.Mutex // guards held
+	held map[string]*os.File
 }
 
 func startManager(t *testing.T) *manager {
@@ -56,6 +58,8 @@ func startManager(t *testing.T) *manager {
 }
 
 func (m *manager) handle(text string, control []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	_, name, _ := strings.Cut(text, "FDNAME=")
 	switch {
 	case strings.HasPrefix(text, "FDSTORE=1\n"):
@@ -81,6 +85,8 @@ func (m *manager) start() (s *Sockets, inherited int) {
 		m.t.Fatal(err)
 	}
 	<-m.synced
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	var files []*os.File
 	for name, file := range m.held {
 		raw, _ := file.SyscallConn()
