@@ -21,6 +21,10 @@ import (
 
 var restartCount = flag.Int("restarts", 1, "how often TestE2EPublishersResume restarts each node")
 
+// consentInterval is the longest time between two checks of libdatachannel. Outages with less time in
+// between count as one.
+const consentInterval = 6 * time.Second
+
 // plainPublisher is a page that sends one offer to the URL in its query, and does nothing about failures.
 const plainPublisher = `<!doctype html><canvas width="160" height="90"></canvas><script type="module">
   const canvas = document.querySelector('canvas'), pen = canvas.getContext('2d'), pc = new RTCPeerConnection();
@@ -99,6 +103,9 @@ func TestE2EPublishersResume(t *testing.T) {
 				s := startResumeScene(t, b)
 				records := awaitRecords(t, s.node, 2)
 				for range *restartCount {
+					if downtime > 0 {
+						harness.Pause(t, consentInterval)
+					}
 					connections := awaitFrame(s.player).Connections
 					interrupt(t, s.node, end, downtime)
 					s.player.WaitFor(fmt.Sprint("seen.connections > ", connections), testwait.HangGuard)
