@@ -8,7 +8,8 @@ func TestBacklogEndsWhenTheSocketIsFirstEmpty(t *testing.T) {
 		t.Error("got a backlog from a reader that reports nothing")
 	}
 	for i, step := range []struct{ active, want bool }{{true, true}, {true, true}, {false, false}, {true, false}} {
-		if p.setActive(step.active); p.isBacklog() != step.want {
+		p.setActive(step.active)
+		if p.isBacklog() != step.want {
 			t.Errorf("step %d: got %t, want %t", i, p.isBacklog(), step.want)
 		}
 	}
